@@ -84,7 +84,11 @@ func (tx *Tx) checkACL(db int, c *Command, args [][]byte) *Denial {
 	if c.Flags&ScriptOnly != 0 && tx.since(clientCategories) {
 		c = c.withClientCategories()
 	}
-	return tx.user.CheckIn(Place{DB: db, Databases: len(tx.m.dbs)}, c, args)
+	user := tx.user
+	if user.Confined() && c.ListsKeys() {
+		user = user.ListingAt(c, cmp.Or(tx.version, tx.m.version))
+	}
+	return user.CheckIn(Place{DB: db, Databases: len(tx.m.dbs)}, c, args)
 }
 
 func (u *User) checkSelector(s *Selector, databases []int, c *Command, args [][]byte) *Denial {
@@ -94,8 +98,8 @@ func (u *User) checkSelector(s *Selector, databases []int, c *Command, args [][]
 		}
 	}
 	name := c.FullName()
-	isConfinedScan := u.Confined() && c.isScan() && s.Confines()
-	if c.Flags&NoAuth == 0 && !isConfinedScan && !allowsCommand(s, c, args) {
+	isFiltered := u.Confined() && c.ListsKeys() && s.Confines()
+	if c.Flags&NoAuth == 0 && !isFiltered && !allowsCommand(s, c, args) {
 		return &Denial{Reason: "command", Object: name}
 	}
 	var denial *Denial
@@ -143,6 +147,19 @@ func allowsCommand(s *Selector, c *Command, args [][]byte) bool {
 		}
 	}
 	return false
+}
+
+// AllowsPart reports whether the user has a rule that grants a part of a command, and no later rule of the same selector
+// denies the command line. The caller knows what that part is.
+func (u *User) AllowsPart(rule string, c *Command, args [][]byte) bool {
+	return slices.ContainsFunc(u.Selectors, func(s Selector) bool {
+		at := slices.Index(s.Commands, rule)
+		if at < 0 {
+			return false
+		}
+		later := Selector{Commands: append([]string{"+@all"}, s.Commands[at+1:]...)}
+		return allowsCommand(&later, c, args)
+	})
 }
 
 func channelsIn(name string, args [][]byte) [][]byte {

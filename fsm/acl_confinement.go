@@ -8,7 +8,8 @@ import (
 
 // ConfiningRule is the ACL rule that confines a user, so that it can share a cluster with others that it must know nothing
 // of. Redis applies a user's patterns only to the keys and channels that a command names. For a confined user, they also
-// filter SCAN, KEYS, PUBSUB, keyspace events and the invalidations of CLIENT TRACKING. The rule also grants that SCAN.
+// filter SCAN, KEYS, PUBSUB, keyspace events and the invalidations of CLIENT TRACKING. The rule also grants that SCAN
+// and that KEYS.
 //
 // The rule has the syntax with which Redis allows a command for one first argument. Redis and earlier releases therefore
 // load it too, and it grants nothing there, because "confined" is no cursor.
@@ -22,6 +23,15 @@ func (u *User) Confined() bool { return (*acl.User)(u).Confined() }
 func (u *User) At(v Version) *User {
 	if v >= VersionConfinement || !u.Confined() {
 		return u
+	}
+	return (*User)((*acl.User)(u).Unconfined())
+}
+
+// ListingAt returns the user whose rules decide whether it may run SCAN or KEYS at a cluster version. ConfiningRule counts
+// only from the version on in which it grants that command.
+func (u *User) ListingAt(c *Command, v Version) *User {
+	if c.isScan() || v >= confinedKeys {
+		return u.At(v)
 	}
 	return (*User)((*acl.User)(u).Unconfined())
 }

@@ -22,11 +22,12 @@ type functionCall struct {
 // callFunction is like runScript, for an FCALL of f. It first runs f's library again, because no Lua state survives
 // between calls: see the type functions.
 func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Reply, error) {
-	program, err := tx.m.libraries.Compile(f.library.hash, f.library.source)
+	env := tx.functionEnvironment()
+	program, err := tx.m.libraries.Compile(env, f.library.hash, f.library.source)
 	if err != nil {
 		return nil, err
 	}
-	run, err := tx.newRun(functionEnvironment, f.name, f.flags, readOnly)
+	run, err := tx.newRun(env, f.name, f.flags, readOnly)
 	if err != nil {
 		return nil, err
 	}

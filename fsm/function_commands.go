@@ -89,10 +89,11 @@ func errLibraryExists(name string) error {
 // library. It panics with a lua.LimitError if the run exceeds a limit. The interpreter's fixed limits apply instead of
 // the configurable ones, because a snapshot must be able to load the library again.
 func (tx *Tx) loadLibrary(name, source string) (*library, error) {
-	run := &scriptRun{tx: tx, name: name, vm: tx.newVM(functionEnvironment, nil), db: tx.db}
+	env := tx.functionEnvironment()
+	run := &scriptRun{tx: tx, name: name, vm: tx.newVM(env, nil), db: tx.db}
 	run.vm.Host, tx.script = run, run
 	run.vm.Charge(tx.scriptWork)
-	l, err := run.loadLibrary(&tx.m.libraries, name, source)
+	l, err := run.loadLibrary(env, &tx.m.libraries, name, source)
 	run.end()
 	return l, err
 }

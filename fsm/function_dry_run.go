@@ -78,7 +78,7 @@ func (c *stateCheck) newRun(steps int, seed uint64) *scriptRun {
 	outer := c.run.tx
 	tx := &Tx{m: outer.m, now: outer.now, rand: Rand{seed}, user: outer.user, version: outer.version, readOnly: true, noTouch: true}
 	run := &scriptRun{tx: tx, name: c.run.name, chunk: c.run.chunk, db: c.call.db, readOnly: true}
-	run.vm, tx.script = tx.newVM(functionEnvironment, run), run
+	run.vm, tx.script = tx.newVM(tx.functionEnvironment(), run), run
 	run.vm.SetLimits(lua.Limits{Steps: steps, Memory: c.run.vm.MemoryLeft(), Supplements: true})
 	run.vm.Seed(seed)
 	return run

@@ -202,7 +202,7 @@ func (r *functionReader) load(name, source string) (l *library, err error) {
 	run.vm.Host = run
 	run.vm.UsePortableMath()
 	run.vm.Charge(r.work) // all libraries of a file share the instruction limit of one script
-	l, err = run.loadLibrary(&lua.Programs{Environment: functionEnvironment}, name, source)
+	l, err = run.loadLibrary(functionEnvironment, &lua.Programs{}, name, source)
 	r.work = run.vm.Work()
 	return l, err
 }

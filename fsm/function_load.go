@@ -58,10 +58,10 @@ func cutPrefixFold(s, prefix string) (rest string, found bool) {
 
 // loadLibrary runs a library to learn which functions it registers. It panics with a lua.LimitError if the run
 // exceeds a limit.
-func (r *scriptRun) loadLibrary(programs *lua.Programs, name, source string) (*library, error) {
+func (r *scriptRun) loadLibrary(env *lua.Environment, programs *lua.Programs, name, source string) (*library, error) {
 	r.vm.Charge(sourceWork * len(source))
 	l := &library{name: name, source: source, hash: scriptHash([]byte(source))}
-	program, err := programs.Compile(l.hash, source)
+	program, err := programs.Compile(env, l.hash, source)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ type scriptV1 struct {
 // compile compiles a script with the interpreter of the entry's version, and returns the compile error, if any.
 func (tx *Tx) compile(hash, source string) (err error) {
 	if tx.since(ownInterpreter) {
-		_, err = tx.m.programs.Compile(hash, source)
+		_, err = tx.m.programs.Check(hash, source)
 	} else {
 		_, err = tx.m.scriptsV1.Compile(hash, source)
 	}

@@ -107,7 +107,6 @@ func New() *Machine {
 	m.policyList.set(nil, &policies{})
 	m.reads.noted = make(chan struct{}, 1)
 	m.programs.Environment = scriptEnvironment
-	m.libraries.Environment = functionEnvironment
 	m.lookupCommand = Lookup
 	m.resize(Databases)
 	m.applySettings()

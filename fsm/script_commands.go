@@ -99,7 +99,7 @@ func (m *Machine) CheckScript(args [][]byte) error {
 	default:
 		return nil
 	}
-	_, err := m.programs.Compile(scriptHash(source), string(source))
+	_, err := m.programs.Check(scriptHash(source), string(source))
 	return err
 }
 

@@ -19,6 +19,6 @@ func (m *Machine) ScriptWrites(args [][]byte) bool {
 		}
 		m.mu.RUnlock()
 	}
-	program, err := m.programs.Compile(scriptHash([]byte(source)), source)
-	return err != nil || program.Flags&lua.NoWrites == 0
+	flags, err := m.programs.Check(scriptHash([]byte(source)), source)
+	return err != nil || flags&lua.NoWrites == 0
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 
 	"holdfast/fsm/internal/pieces"
@@ -11,13 +12,29 @@ import (
 // The Lua environments (global variables and libraries) of scripts and of functions. They are immutable, and shared by
 // all runs.
 var (
-	scriptEnvironment   = lua.NewEnvironment(redisLibrary())
-	functionEnvironment = lua.NewLibraryEnvironment(loadingLibrary(), functionLibrary())
+	scriptEnvironment   = lua.NewEnvironment(serverLibrary(), "server")
+	functionEnvironment = lua.NewLibraryEnvironment(loadingLibrary(serverLibrary()), functionLibrary(serverLibrary()), "server")
 )
 
-// functionLibrary returns the members of the global table "redis" that a function sees during FCALL.
-func functionLibrary() map[string]lua.Value {
-	members := redisLibrary()
+// scriptEnvironment returns the environment of scripts at the entry's version.
+func (tx *Tx) scriptEnvironment() *lua.Environment {
+	if !tx.since(valkeyNames) {
+		return scriptEnvironmentV8
+	}
+	return scriptEnvironment
+}
+
+// functionEnvironment returns the environment of function libraries at the entry's version.
+func (tx *Tx) functionEnvironment() *lua.Environment {
+	if !tx.since(valkeyNames) {
+		return functionEnvironmentV8
+	}
+	return functionEnvironment
+}
+
+// functionLibrary returns those members of a script's table "redis" that a function sees during FCALL.
+func functionLibrary(ofScripts map[string]lua.Value) map[string]lua.Value {
+	members := maps.Clone(ofScripts)
 	for _, name := range []string{"breakpoint", "debug", "replicate_commands"} {
 		delete(members, name)
 	}
@@ -26,17 +43,30 @@ func functionLibrary() map[string]lua.Value {
 
 // loadingLibrary returns the members of the global table "redis" that a library's top-level code sees while it
 // registers its functions.
-func loadingLibrary() map[string]lua.Value {
+func loadingLibrary(ofScripts map[string]lua.Value) map[string]lua.Value {
 	members := map[string]lua.Value{"register_function": registerFunction}
-	for name, value := range redisLibrary() {
-		if name == "log" || strings.HasPrefix(name, "LOG_") || strings.HasPrefix(name, "REDIS_") {
+	for name, value := range ofScripts {
+		if name == "log" || name == "SERVER_NAME" || strings.HasPrefix(name, "LOG_") || strings.Contains(name, "_VERSION") {
 			members[name] = value
 		}
 	}
 	return members
 }
 
-// redisLibrary returns the members of the global table "redis" that a script sees.
+// valkeyVersion is the version of Valkey that scripts see: the first with the table "server". Holdfast lacks some commands
+// of later ones.
+const valkeyVersion = "7.2.5"
+
+// serverLibrary returns the members of the global table that a script sees as "redis" and, as in Valkey, as "server".
+func serverLibrary() map[string]lua.Value {
+	members := redisLibrary()
+	members["SERVER_NAME"] = "holdfast"
+	members["VALKEY_VERSION"] = valkeyVersion
+	members["VALKEY_VERSION_NUM"] = versionNumber(valkeyVersion)
+	return members
+}
+
+// redisLibrary returns those members of serverLibrary that Redis has too.
 func redisLibrary() map[string]lua.Value {
 	members := map[string]lua.Value{
 		"acl_check_cmd": aclCheckCommand,
@@ -55,20 +85,25 @@ func redisLibrary() map[string]lua.Value {
 		"replicate_commands": constantly(true),
 		"set_repl":           constantly(),
 
-		"REDIS_VERSION": RedisVersion,
+		"REDIS_VERSION":     RedisVersion,
+		"REDIS_VERSION_NUM": versionNumber(RedisVersion),
 	}
 	for name, value := range map[string]float64{"LOG_DEBUG": 0, "LOG_VERBOSE": 1, "LOG_NOTICE": 2, "LOG_WARNING": 3,
 		"REPL_NONE": 0, "REPL_AOF": 1, "REPL_SLAVE": 2, "REPL_REPLICA": 2, "REPL_ALL": 3} {
 		members[name] = value
 	}
+	return members
+}
+
+// versionNumber returns a version as a number, with one byte for each of its parts.
+func versionNumber(version string) float64 {
 	var n int
-	for _, part := range strings.Split(RedisVersion, ".") {
+	for part := range strings.SplitSeq(version, ".") {
 		var p int
 		fmt.Sscan(part, &p)
 		n = n<<8 | p
 	}
-	members["REDIS_VERSION_NUM"] = float64(n)
-	return members
+	return float64(n)
 }
 
 func constantly(results ...lua.Value) lua.Native {

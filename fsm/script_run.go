@@ -109,11 +109,12 @@ func (tx *Tx) runScript(hash, source string, keys, args [][]byte, readOnly bool)
 	if !tx.since(ownInterpreter) {
 		return tx.runScriptV1(hash, source, keys, args, readOnly)
 	}
-	program, err := tx.m.programs.Compile(hash, source)
+	env := tx.scriptEnvironment()
+	program, err := tx.m.programs.Compile(env, hash, source)
 	if err != nil {
 		return nil, err
 	}
-	run, err := tx.newRun(scriptEnvironment, hash, program.Flags, readOnly)
+	run, err := tx.newRun(env, hash, program.Flags, readOnly)
 	if err != nil {
 		return nil, err
 	}

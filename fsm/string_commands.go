@@ -18,6 +18,8 @@ var stringCommands = []Command{
 	{Name: "DELEX", Arity: -2, Flags: Write | Fast, Keys: firstKey, KeyFlags: "RW delete variable_flags", Group: "string", Since: "8.4.0", Version: Version2,
 		Summary: "Deletes a key if its string value meets a condition.",
 		Syntax:  "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]", Cost: "O(1), or O(N) to compare the digest of N bytes", Run: delexCommand},
+	{Name: "DELIFEQ", Arity: 3, Flags: Write | Fast, Keys: firstKey, KeyFlags: "RW access delete", Group: "string", Since: "9.0.0", Version: Version9,
+		Summary: "Deletes a key that holds exactly the given string.", Syntax: "key value", Cost: "O(1)", Run: delifeqCommand},
 	{Name: "DIGEST", Arity: 2, Flags: ReadOnly | Fast, Keys: firstKey, KeyFlags: "RO access", Group: "string", Since: "8.4.0", Version: Version2,
 		Summary: "Hashes a string with XXH3, for the conditions IFDEQ and IFDNE.", Syntax: "key", Cost: "O(N) for N bytes", Run: digestCommand},
 	{Name: "GET", use: readsKey, Arity: 2, Flags: ReadOnly | Fast | LongReply, Keys: firstKey, Group: "string", Since: "1.0.0",

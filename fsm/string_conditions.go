@@ -95,6 +95,16 @@ func delexCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(1), nil
 }
 
+// delifeqCommand implements Valkey's DELIFEQ, which differs from DELEX with IFEQ only in its error for another type.
+func delifeqCommand(tx *Tx, args [][]byte) (Reply, error) {
+	c := condition{"IFEQ", args[2]}
+	if holds, err := c.holds(tx, args[1]); err != nil || !holds {
+		return Int(0), err
+	}
+	tx.delAndNotify(args[1])
+	return Int(1), nil
+}
+
 func digestCommand(tx *Tx, args [][]byte) (Reply, error) {
 	b, ok, err := getString(tx, args[1])
 	if err != nil || !ok {

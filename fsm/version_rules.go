@@ -180,4 +180,7 @@ const (
 	distinctScriptTimes = Version9 // TIME gives each script of a millisecond another microsecond
 	honestIdleTime      = Version9 // OBJECT IDLETIME fails if the maxmemory-policy records no access times, instead of returning 0
 	VersionUserReads    = Version9 // a follower can forward a read with Call.User, so scripts, SORT and KEYS of restricted users need no entry
+
+	valkeyNames  = Version9 // scripts and functions have the table "server", and Valkey's constants: see serverLibrary
+	confinedKeys = Version9 // ConfiningRule grants KEYS too
 )

@@ -347,6 +347,16 @@ func casesOfVersion9() []ruleCase {
 		{"statelessFunctions", replyTo("FUNCTION|LOAD|#!lua name=l\nlocal n=0 redis.register_function('f', function() n=n+1 return n end);FCALL|f|0"),
 			":1", "-ERR Function f keeps state"},
 		{"distinctScriptTimes", replyTo(strings.Repeat("EVAL|redis.call('sadd','s',redis.call('time')[2],redis.call('time')[2])|0;", 3) + "SCARD|s"), ":1", ":3"},
+		{"valkeyNames", replyTo("EVAL|return server.call('SET', 'k', 'v')|0"), "-ERR user_script:1: Script attempted to access nonexistent", "+OK"},
+		{"valkeyNames", replyTo("EVAL|return redis.SERVER_NAME|0"), "$-1", "$8 holdfast"},
+		{"valkeyNames", replyTo("FUNCTION|LOAD|#!lua name=l\nserver.register_function('f', function() end)"), "-ERR Error registering", "$1 l"},
+		{"valkeyNames", replyTo("FUNCTION|LOAD|#!lua name=l\nredis.register_function('f', function() return server.call('PING') end);FCALL|f|0"),
+			"-ERR user_function:2: Script attempted to access nonexistent", "+PONG"},
+		{"confinedKeys", func(m *versioned) string {
+			m.do("ACL|SETUSER|blog|on|~blog:*|+eval;SET|blog:1|v;SET|wiki:1|v")
+			m.in(0, requestOf("ACL|SETUSER|blog").with(ConfiningRule))
+			return m.doAs("blog", "EVAL|return redis.status_reply(table.concat(redis.call('KEYS', '*')) .. '.')|0")
+		}, "-ERR The user executing the script", "+blog:1."},
 		{"honestIdleTime", replyTo("SET|k|v;OBJECT|IDLETIME|k"), ":0", "-ERR An LRU maxmemory policy is not selected"},
 		{"guardedImports", replyTo("POLICY|SET|s:|USER|@text;SET|s:1|ann;DEL|s:1;SET|holdfast-import:1|ann;RENAME|holdfast-import:1|s:1;EXISTS|s:1"), ":1", ":0"},
 		{"guardedImports", admits(requestOf("SESSION|RESTORE|s:1|0|v||UNDO|1|2|3")), "false", "true"},

@@ -97,7 +97,7 @@ func TestCommandsOfEachVersion(t *testing.T) {
 			got[max(sub.Version, Version1)]++
 		}
 	}
-	if want := (map[Version]int{Version1: 179, Version2: 69, Version3: 12, Version4: 6, Version5: 1, Version6: 1, Version8: 1, Version9: 1}); !maps.Equal(got, want) {
+	if want := (map[Version]int{Version1: 179, Version2: 69, Version3: 12, Version4: 6, Version5: 1, Version6: 1, Version8: 1, Version9: 2}); !maps.Equal(got, want) {
 		t.Errorf("rows by version: %v, want %v", got, want)
 	}
 }

@@ -26,8 +26,8 @@ type Environment struct {
 type Native = func(vm *VM, args []Value) []Value
 
 // NewEnvironment returns an Environment for scripts. It has this package's libraries, and a library "redis" with the
-// given members.
-func NewEnvironment(redis map[string]Value) *Environment {
+// given members. aliases are further global names of that library.
+func NewEnvironment(redis map[string]Value, aliases ...string) *Environment {
 	e := &Environment{Chunk: "user_script", compiling: "script (new function)", strings: library(stringLibrary)}
 	members := maps.Clone(baseLibrary)
 	members["string"] = e.strings
@@ -37,6 +37,7 @@ func NewEnvironment(redis map[string]Value) *Environment {
 	} {
 		members[name] = library(functions)
 	}
+	addAliases(members, aliases)
 	e.globals = library(members)
 	e.stringMeta = library(map[string]Value{"__index": e.strings})
 	e.globalMeta = library(map[string]Value{"__index": missingGlobal})
@@ -44,16 +45,24 @@ func NewEnvironment(redis map[string]Value) *Environment {
 }
 
 // NewLibraryEnvironment returns an Environment for function libraries (FUNCTION LOAD). While a library's top-level code
-// runs, its only global variable is "redis", whose members are the first argument. Its functions later see the same
-// globals as scripts, with the second argument as the members of "redis", but without KEYS and ARGV: they get their
-// keys and arguments as parameters.
-func NewLibraryEnvironment(loading, redis map[string]Value) *Environment {
-	e := NewEnvironment(redis)
+// runs, its only global variables are "redis" and the aliases, whose members are the first argument. Its functions later
+// see the same globals as scripts, with the second argument as the members of "redis", but without KEYS and ARGV: they
+// get their keys and arguments as parameters.
+func NewLibraryEnvironment(loading, redis map[string]Value, aliases ...string) *Environment {
+	e := NewEnvironment(redis, aliases...)
 	e.Chunk, e.compiling = "user_function", "function"
 	visible := library(loading)
 	visible.meta = library(map[string]Value{"__index": missingMember})
-	e.loading = library(map[string]Value{"redis": visible})
+	globals := map[string]Value{"redis": visible}
+	addAliases(globals, aliases)
+	e.loading = library(globals)
 	return e
+}
+
+func addAliases(globals map[string]Value, aliases []string) {
+	for _, name := range aliases {
+		globals[name] = globals["redis"]
+	}
 }
 
 // library returns a read-only table of the given members. They are inserted in sorted order, so that iteration is

@@ -11,13 +11,14 @@ import (
 // Program is a compiled script.
 type Program struct {
 	main  *function
-	Flags Flags // flags from the script's "#!" line; Undeclared if it has none
+	env   *Environment // whose globals are compiled into main, so that it runs in no other
+	Flags Flags        // flags from the script's "#!" line; Undeclared if it has none
 }
 
 // Programs is a node-local cache of compiled scripts. It is safe for concurrent use, because read-only scripts run in
 // parallel.
 type Programs struct {
-	Environment *Environment
+	Environment *Environment // in which Check compiles
 
 	mu     sync.Mutex
 	byHash map[string]*Program
@@ -46,19 +47,34 @@ func (p *Programs) known(hash string) *Program {
 	return p.byHash[hash]
 }
 
-// Compile returns the program for source, from the cache if possible. hash is the cache key, and must identify the
-// source.
-func (p *Programs) Compile(hash, source string) (*Program, error) {
+// Check returns the flags of a source, or its compile error. Neither depends on the globals, so a cached program of any
+// Environment will do. hash is as for Compile.
+func (p *Programs) Check(hash, source string) (Flags, error) {
 	if known := p.known(hash); known != nil {
+		return known.Flags, nil
+	}
+	compiled, err := p.Compile(p.Environment, hash, source)
+	if err != nil {
+		return 0, err
+	}
+	return compiled.Flags, nil
+}
+
+// Compile returns the program for source that runs in env, from the cache if possible. hash is the cache key, and must
+// identify the source.
+func (p *Programs) Compile(env *Environment, hash, source string) (*Program, error) {
+	if known := p.known(hash); known != nil && known.env == env {
 		return known, nil
 	}
-	compiled, err := p.Environment.compileScript(source)
+	compiled, err := env.compileScript(source)
 	if err != nil {
 		return nil, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.bytes += len(source)
+	if p.byHash[hash] == nil {
+		p.bytes += len(source)
+	}
 	if p.byHash == nil || p.bytes > CacheBytes {
 		p.byHash, p.bytes = map[string]*Program{}, len(source)
 	}
@@ -84,7 +100,7 @@ func (e *Environment) compileScript(source string) (*Program, error) {
 	if len(source) > maxSource {
 		return nil, lengthError(fmt.Sprintf("Error compiling %s: the script is longer than %d bytes", e.compiling, maxSource))
 	}
-	p := &Program{Flags: Undeclared}
+	p := &Program{env: e, Flags: Undeclared}
 	if rest, ok := strings.CutPrefix(source, "#!"); ok {
 		first, _, ended := strings.Cut(rest, "\n")
 		if e.loading == nil { // only scripts have flags here; package fsm parses the "#!" line of a function library

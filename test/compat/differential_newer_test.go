@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"holdfast/fsm"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/harness"
 	"holdfast/test/kit/random"
 )
 
@@ -57,6 +59,16 @@ func TestNewerRedis(t *testing.T) {
 		d.compareKeys(ours, redis, 0)
 		redis.Close()
 	}
+}
+
+// Valkey gives the replies that the conversation about its additions expects.
+func TestValkeyAdditions(t *testing.T) {
+	suite.UseInstalled(t, "valkey-9")
+	script, err := conversation.Load(filepath.Join(harness.Root(), "fsm", "testdata", "valkey.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	script.Run(t, dialServers(t, 2, newDifferential(t).redis[0]))
 }
 
 // isOrderError reports whether a command was refused that does not follow the syntax of its page. The latest servers
