@@ -81,9 +81,13 @@ func (a *accounts) denial(user *fsm.User, store Store, r *row, call fsm.Call) *f
 		return nil
 	}
 	if user.Confined() && r.ListsKeys() { // a keyspace of an earlier version would not filter the reply
-		user = user.At(a.role.clusterVersion(store))
+		user = user.ListingAt(&r.Command, a.role.clusterVersion(store))
 	}
-	return user.CheckIn(fsm.Place{DB: int(call.DB), Databases: int(a.env.settings.Load().databases)}, &r.Command, call.Args)
+	denial := user.CheckIn(fsm.Place{DB: int(call.DB), Databases: int(a.env.settings.Load().databases)}, &r.Command, call.Args)
+	if denial != nil && allowsInPart(user, r, call.Args) {
+		return nil
+	}
+	return denial
 }
 
 // checkACL returns an error unless the connection's user may run a command line. It records a denial in the ACL log.

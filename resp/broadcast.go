@@ -21,6 +21,7 @@ const (
 	askClients                      // no fields -> the node's and its agents' named clients: see Server.answerClients
 	askAgents                       // no fields, or "all" -> the node's agents: see migrationAgents and migrationClients
 	askReceivers                    // fsm.Receivers -> the same channels, each with the number of its receivers
+	askOwnClients                   // name of an ACL user -> as askClients, but only that user's clients
 )
 
 // encodeQuestion encodes a question of a kind such as askPublish, as a message for Node.Broadcast.
@@ -73,7 +74,9 @@ func (s *Server) ReceiveForwarded(m []byte, at, via status.Position) (answer []b
 	case question == askReceivers && len(fields) == 1:
 		return s.hub.answerReceivers(fsm.DecodeReceivers(fields[0]))
 	case question == askClients:
-		return s.answerClients()
+		return s.answerClients("")
+	case question == askOwnClients && len(fields) == 1:
+		return s.answerClients(string(fields[0]))
 	case question == askAgents:
 		return answerAgents(s, len(fields) > 0)
 	case len(fields) == 0 || len(fields[0]) != 1 || fields[0][0] > byte(toShard):

@@ -199,9 +199,9 @@ func clientList(c *conn, args [][]byte) (fsm.Reply, error) {
 		return nil, fsm.ErrSyntax
 	}
 	var list strings.Builder
-	now := time.Now()
+	now, user := time.Now(), c.listedUser()
 	for _, other := range c.server.clients.open() {
-		if wanted(other) {
+		if wanted(other) && (user == "" || other.profile.currentInfo().user == user) {
 			list.WriteString(other.profile.describe(now))
 			list.WriteByte('\n')
 		}

@@ -20,8 +20,11 @@ import (
 // CLIENT LIST includes the named clients of other nodes and of agents, because queue libraries find their workers
 // there. Each agent reports its named clients to its node, and CLIENT LIST asks all nodes by broadcast. Earlier
 // releases neither report nor answer, so their clients are missing, like those of a node that is down or slow.
+//
+// Any user can pose as an agent. So an agent reports each ACL user's clients under that user's login, and a user who sees only
+// its own connections gets no line that another has reported.
 const (
-	maxListBytes   = 1 << 20 // limits the CLIENT LIST lines of one node or agent; further clients are left out
+	maxListBytes   = 1 << 20 // limits the CLIENT LIST lines of one clientReport; further clients are left out
 	maxReportBytes = 8 << 20 // limits all agents' client reports at one node; ACL users share it through a userQuota
 
 	reportInterval = time.Second            // time between an agent's client reports while no name changes
@@ -30,9 +33,9 @@ const (
 	listTimeout    = time.Second            // how long an agent waits for its node in callAgentCommand
 )
 
-// clientReport has the named clients of one node or agent.
+// clientReport has the named clients of a node, or those that an agent has reported under one ACL user's login.
 type clientReport struct {
-	source string // the node's id, or the hash of the agent's secret
+	source string // the node's id, or the hash of the agent's secret followed by a space and the user
 	number uint64 // sequence number of the report; after a failover two nodes may have a report of one agent, and the higher wins
 	lines  string // the clients' lines for CLIENT LIST, as remoteLines has rewritten them
 
@@ -42,7 +45,7 @@ type clientReport struct {
 
 func (r clientReport) size() int64 { return int64(len(r.lines)) + 256 }
 
-// clientReports has, at a node, the last report of each of its agents.
+// clientReports has, at a node, the last report of each of its agents for each ACL user.
 type clientReports struct {
 	mu       sync.Mutex
 	bySource map[string]clientReport
@@ -88,27 +91,36 @@ func (all *clientReports) list() []clientReport {
 	return slices.Collect(maps.Values(all.bySource))
 }
 
-// namedClients returns the CLIENT LIST lines of this server's named clients, without the connections of agents. At an
-// agent, via is the Upstream of one such client whose user the nodes accept, through which the lines can be reported;
-// otherwise it is nil.
-func (s *Server) namedClients() (lines string, via Upstream) {
-	var b strings.Builder
-	now := time.Now()
+// userClients are the named clients of one ACL user at a server.
+type userClients struct {
+	lines string   // for CLIENT LIST
+	via   Upstream // at an agent, a login of that user which the nodes accept; nil if there is none
+}
+
+// namedClients returns this server's named clients by ACL user, without the connections of agents.
+func (s *Server) namedClients() map[string]userClients {
+	lines, via := map[string][]string{}, map[string]Upstream{}
+	now, size := time.Now(), map[string]int{}
 	for _, c := range s.clients.open() {
 		info := c.profile.currentInfo()
 		if info.name == "" || info.agent {
 			continue
 		}
 		line := c.profile.describe(now) + "\n"
-		if b.Len()+len(line) > maxListBytes {
-			break
+		size[info.user] += len(line)
+		if size[info.user] > maxListBytes {
+			continue
 		}
-		b.WriteString(line)
-		if upstream, ok := info.store.(Upstream); ok && via == nil && upstream.LoggedIn() {
-			via = upstream
+		lines[info.user] = append(lines[info.user], line)
+		if upstream, ok := info.store.(Upstream); ok && upstream.LoggedIn() && upstream.UserName() == info.user {
+			via[info.user] = upstream
 		}
 	}
-	return b.String(), via
+	byUser := map[string]userClients{}
+	for user := range lines {
+		byUser[user] = userClients{strings.Join(lines[user], ""), via[user]}
+	}
+	return byUser
 }
 
 // remoteLines rewrites lines of CLIENT LIST for display by another process. The ids, ports and descriptors by which
@@ -146,12 +158,21 @@ func remoteLines(lines, owner string) string {
 }
 
 // answerClients answers the broadcast askClients, which CLIENT LIST sends, with the client reports of this node and its
-// agents. Each clientReport is encoded as source | number | lines.
-func (s *Server) answerClients() []byte {
-	own, _ := s.namedClients()
-	self := s.placement.self
+// agents. Unless user is "", they have only that ACL user's clients. Each clientReport is encoded as source | number | lines.
+func (s *Server) answerClients(user string) []byte {
+	self, named := s.placement.self, s.namedClients()
+	var own strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(named)) {
+		if user == "" || name == user {
+			own.WriteString(named[name].lines)
+		}
+	}
+	reports := s.reports.list()
+	if user != "" {
+		reports = reportsOf(user, reports)
+	}
 	var e wire.Encoder
-	for _, r := range append(s.reports.list(), clientReport{source: self, lines: remoteLines(own, "node:"+self)}) {
+	for _, r := range append(reports, clientReport{source: self, lines: remoteLines(own.String(), "node:"+self)}) {
 		e.String(r.source)
 		e.Uint(r.number)
 		e.String(r.lines)
@@ -159,14 +180,38 @@ func (s *Server) answerClients() []byte {
 	return e.Buf
 }
 
+// reportsOf returns the reports that an ACL user has sent, with only the lines of its own clients. An agent of release 0.6.0
+// sends those of all its users in one report.
+func reportsOf(user string, all []clientReport) (own []clientReport) {
+	for _, r := range all {
+		if r.user != user {
+			continue
+		}
+		var lines strings.Builder
+		for line := range strings.Lines(r.lines) {
+			if remoteField(line, "user") == user {
+				lines.WriteString(line)
+			}
+		}
+		r.lines = lines.String()
+		own = append(own, r)
+	}
+	return own
+}
+
 // gatherClients asks all nodes for their named clients and those of their agents, and returns the CLIENT LIST lines.
-// The parameter except is the clientReport.source of a node or agent to leave out.
-func (s *Server) gatherClients(ctx context.Context, except string) string {
+// The parameter except names a node or agent to leave out, and user is the result of conn.listedUser.
+func (s *Server) gatherClients(ctx context.Context, except, user string) string {
+	question := encodeQuestion(askClients)
+	if user != "" {
+		question = encodeQuestion(askOwnClients, []byte(user))
+	}
 	newest := map[string]clientReport{}
-	for _, answer := range s.node.Broadcast(ctx, encodeQuestion(askClients)) {
+	for _, answer := range s.node.Broadcast(ctx, question) {
 		for d := (wire.Decoder{Buf: answer}); d.Left() > 0 && d.Err == nil; {
 			r := clientReport{source: d.String(), number: d.Uint(), lines: d.String()}
-			if d.Err == nil && r.source != except && r.number >= newest[r.source].number {
+			isExcepted := r.source == except || strings.HasPrefix(r.source, except+" ")
+			if d.Err == nil && !isExcepted && r.number >= newest[r.source].number {
 				newest[r.source] = r
 			}
 		}
@@ -203,7 +248,7 @@ func (s *Server) nameChanged() {
 // clients sends nothing.
 func (r *agentRole) reportClients() {
 	s := r.server
-	var via Upstream // the Upstream of the last report that had clients, which also carries the final, empty report
+	var reported map[string]userClients // of the last round, whose logins also carry a user's final, empty report
 	var due <-chan time.Time
 	for number := uint64(1); ; number++ {
 		select {
@@ -212,25 +257,36 @@ func (r *agentRole) reportClients() {
 		case <-s.renamed:
 		case <-due:
 		}
-		lines, user := s.namedClients()
-		if user != nil {
-			via = user
+		named := s.namedClients()
+		for user, clients := range named {
+			r.report(number, clients)
+			if clients.via != nil {
+				delete(reported, user)
+			}
 		}
-		if via != nil && via.LoggedIn() {
-			report := agentproto.Report{Secret: []byte(r.reportSecret), Number: number, Port: uint64(s.cfg.Port), Lines: []byte(lines)}
-			// No client waits for a report, so it gets the full timeout of a command. A timeout closes the connection,
-			// and a short one would make every agent of a slow node reconnect for each report.
-			via.Call(s.draining, serverCall(agentproto.Args(agentproto.NameReport, report.Encode())))
+		for _, gone := range reported {
+			r.report(number, userClients{via: gone.via})
 		}
-		due = time.After(jitter.Around(reportInterval))
-		if lines == "" {
-			via, due = nil, nil
+		reported, due = named, nil
+		if len(named) > 0 {
+			due = time.After(jitter.Around(reportInterval))
 		}
 		select {
 		case <-s.draining.Done():
 		case <-time.After(reportPause):
 		}
 	}
+}
+
+// report sends one ACL user's named clients to the agent's node, if the nodes accept that user.
+func (r *agentRole) report(number uint64, clients userClients) {
+	if clients.via == nil || !clients.via.LoggedIn() {
+		return
+	}
+	report := agentproto.Report{Secret: []byte(r.reportSecret), Number: number, Port: uint64(r.server.cfg.Port), Lines: []byte(clients.lines)}
+	// No client waits for a report, so it gets the full timeout of a command. A timeout closes the connection, and a short
+	// one would make every agent of a slow node reconnect for each report.
+	clients.via.Call(r.server.draining, serverCall(agentproto.Args(agentproto.NameReport, report.Encode())))
 }
 
 var errTooManyReports = fsm.NewError("ERR", "this user's agents have too many named clients")
@@ -246,7 +302,8 @@ func agentReport(c *conn, message []byte) ([]byte, error) {
 		c.agent.noteDenial(c.db, m.Denial)
 		return nil, nil
 	}
-	r := clientReport{source: agentName(m.Secret), number: m.Number, user: c.login.user.Name, received: time.Now()}
+	user := c.login.user.Name
+	r := clientReport{source: agentName(m.Secret) + " " + user, number: m.Number, user: user, received: time.Now()}
 	r.lines = remoteLines(string(m.Lines), "agent:"+net.JoinHostPort(c.clientHost(), fmt.Sprint(m.Port)))
 	if !c.server.reports.put(r) {
 		c.server.limitedLog.Warn("CLIENT LIST omits the clients of an agent", "client", c.address(), "user", r.user, "reason", errTooManyReports)
@@ -262,19 +319,23 @@ func agentClients(c *conn, message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, errAgentMessage
 	}
-	line := [][]byte{[]byte("CLIENT"), []byte("LIST")}
-	if err := c.checkACL(c.server.table.byFullName([]byte("client|list")), line); err != nil {
+	if err := c.checkACL(c.server.table.byFullName([]byte("client|list")), clientListLine); err != nil {
 		return nil, err
 	}
-	return []byte(c.server.gatherClients(c.ctx, agentName(asker.Secret))), nil
+	return []byte(c.server.gatherClients(c.ctx, agentName(asker.Secret), c.listedUser())), nil
 }
 
 // remoteKind returns the client type, "pubsub" or "normal", of a CLIENT LIST line from another process.
 func remoteKind(line string) string {
-	_, flags, _ := strings.Cut(line, " flags=")
-	flags, _, _ = strings.Cut(flags, " ")
-	if strings.Contains(flags, "P") {
+	if strings.Contains(remoteField(line, "flags"), "P") {
 		return "pubsub"
 	}
 	return "normal"
+}
+
+// remoteField returns the value of a field in a line from remoteLines.
+func remoteField(line, name string) string {
+	_, rest, _ := strings.Cut(line, " "+name+"=")
+	value, _, _ := strings.Cut(rest, " ")
+	return value
 }

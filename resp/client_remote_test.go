@@ -58,7 +58,7 @@ func TestReportsAreBounded(t *testing.T) {
 func TestReportsOfFleet(t *testing.T) {
 	s, address := serve(t, DefaultConfig(), newMemoryStore())
 	dial(t, address).want("+OK\r\n", "CLIENT", "SETNAME", "bull:"+strings.Repeat("x", 60))
-	line, _ := s.namedClients()
+	line := s.namedClients()["default"].lines
 	var all clientReports
 	for i := range 5000 {
 		if line == "" || !all.put(clientReport{source: fmt.Sprint(i), user: "app", lines: remoteLines(line, "agent:10.100.100.100:6379")}) {

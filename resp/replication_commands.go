@@ -125,8 +125,9 @@ func (c *conn) checkFullBackup() error {
 	if !c.replconf.full {
 		return nil
 	}
-	for _, name := range []string{"acl|list", "config|get"} {
-		if err := c.checkACL(c.server.table.byFullName([]byte(name)), bytes.Split([]byte(name), []byte("|"))); err != nil {
+	for _, line := range []string{"acl list", "config get *"} {
+		args := bytes.Fields([]byte(line))
+		if err := c.checkACL(c.server.table.byFullName(bytes.Join(args[:2], []byte("|"))), args); err != nil {
 			return fsm.NewError("NOPERM", "a full backup needs an administrator's rights: "+err.Error())
 		}
 	}

@@ -80,7 +80,7 @@ func TestDumpRefused(t *testing.T) {
 func TestFullBackupNeedsAdministrator(t *testing.T) {
 	_, address := serve(t, DefaultConfig(), newMemoryStore())
 	admin := dial(t, address)
-	for rules, allowed := range map[string]bool{"": false, "+acl|list": false, "+config|get": false, "+acl|list +config|get": true} {
+	for rules, allowed := range map[string]bool{"": false, "+acl|list": false, "+config|get": false, "+acl|list " + ParametersRule: false, "+acl|list +config|get": true} {
 		admin.want("+OK\r\n", strings.Fields("ACL SETUSER keeper reset on nopass +sync +replconf "+rules)...)
 		c := dial(t, address)
 		c.want("+OK\r\n", "AUTH", "keeper", "x")

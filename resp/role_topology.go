@@ -69,7 +69,7 @@ func (r *nodeRole) shard(client *socket) shard {
 func (r *nodeRole) announceLeaving() { r.server.announceLeaving() }
 
 func (r *nodeRole) remoteClients(c *conn) string {
-	return r.server.gatherClients(c.ctx, r.server.placement.self)
+	return r.server.gatherClients(c.ctx, r.server.placement.self, c.listedUser())
 }
 
 func (*nodeRole) infoSections(c *conn, sections []section) []string { return c.ownSections(sections) }

@@ -60,10 +60,13 @@ func (r Refusal) words() (summary, remedy string) {
 		return summary + " on a " + r.Reason, "ACL LOG there names the " + r.Reason + ". Set the client's prefix to one that the user's " +
 			"rules allow. A wider pattern could let it reach other applications' " + r.Reason + "s."
 	case r.Command == "config|get":
-		return summary, "Do not grant it, because it reads passwords. Turn the call off, as docs/guide/frameworks.md does for Spring."
+		return summary, "Do not grant it, because it reads passwords. The rule +info|parameters allows it for the other parameters."
+	case r.Command == "client|list":
+		return summary, "Do not grant it to an application, because it shows everybody's connections. The rule +info|own-clients " +
+			"allows it for the user's own."
 	case r.Exposes && (r.Command == "scan" || r.Command == "keys"):
-		return summary, "Do not grant it, because it would show other applications' session ids. An application gets a SCAN of its own keys " +
-			"when you name it again in holdfast init --application, once the cluster runs version 7."
+		return summary, "Do not grant it, because it would show other applications' session ids. An application can list its own keys " +
+			"when you name it again in holdfast init --application, once the upgrade is finished."
 	case r.Exposes:
 		return summary, "Do not grant it, because key patterns do not restrict it, so it would reach other applications' data. Remove the call."
 	case slices.Contains([]string{"flushall", "swapdb", "session|revokeall"}, r.Command):

@@ -34,6 +34,7 @@ func TestRefusalRemedies(t *testing.T) {
 		{"flushdb", false, false, "a database of its own"},
 		{"flushall", false, false, "log everybody out"},
 		{"config|get", true, false, "reads passwords"},
+		{"client|list", true, false, "+info|own-clients"},
 		{"acl|setuser", true, false, "administrative"},
 	} {
 		r := refusedThrice("shop", test.command)

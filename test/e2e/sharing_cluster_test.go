@@ -85,6 +85,7 @@ func (s *sharedCluster) plant() {
 
 	s.wiki = s.logIn(s.leader, "wiki")
 	do := func(args ...string) any { return suite.Do(t, s.wiki, args...) }
+	do("CLIENT", "SETNAME", mark)
 	keys := []string{"wiki:sess:ada"}
 	for key, command := range wikiKeys {
 		do(strings.Fields(fmt.Sprintf(command, key))...)

@@ -22,13 +22,15 @@ import (
 var keylessCommands = map[string]string{
 	"it concerns only the connection": "auth discard exec hello multi ping echo punsubscribe quit readonly readwrite reset select " +
 		"unsubscribe unwatch wait waitaof acl|whoami client|caching client|getname client|getredir client|id client|info " +
-		"client|maint_notifications client|no-touch client|reply client|setinfo client|setname client|trackinginfo script|debug",
+		"client|maint_notifications client|no-evict client|no-touch client|reply client|setinfo client|setname client|trackinginfo script|debug",
 	"its reply is the same on any cluster": "acl|cat acl|genpass command cluster|keyslot lolwut script|kill time",
 	"it shows only counts and the cluster's members": "cluster|info cluster|myid cluster|myshardid cluster|nodes cluster|shards " +
 		"cluster|slots dbsize info lastsave memory|doctor memory|malloc-stats memory|purge memory|stats role sentinel",
 	"it finds a script only by the hash of its source, and replaces none":   "script|exists script|load",
 	"the user's channel patterns restrict it":                               "psubscribe publish subscribe",
-	"the user's patterns filter it":                                         "client|tracking pubsub scan session|count session|history session|list session|revoke",
+	"the user's patterns filter it":                                         "client|tracking keys pubsub scan session|count session|history session|list session|revoke",
+	"it shows only the user's own connections":                              "client|list",
+	"it shows no secret parameter":                                          "config|get",
 	"the commands in its message are checked, and a secret names the agent": "agent",
 }
 
@@ -85,6 +87,7 @@ func TestApplicationsAreConfined(t *testing.T) {
 // ones are left to TestRefusalRemedies.
 func (s *sharedCluster) followAdvice() {
 	t := s.t
+	suite.MustDo(t, s.leader, "ACL", "SETUSER", "blog", "-restore") // so that there is a grant to advise
 	denied := slices.DeleteFunc(s.rows(), func(r tableRow) bool { return r.isAdmin || s.blogMayRun(r) })
 	advised := regexp.MustCompile(`SETUSER \\"blog\\" \\"(.+?)\\"`)
 	var grants []string
@@ -154,7 +157,7 @@ func scanAll(t *testing.T, conn *harness.Conn, scan ...string) (keys []string) {
 	return keys
 }
 
-// A confined application finds all its keys, also in a script. Other users with key patterns see every key, as in Redis.
+// A confined application finds all its keys with SCAN and KEYS, also in a script. Other users with key patterns see every key, as in Redis.
 func TestConfinedApplicationClearsItsCache(t *testing.T) {
 	t.Parallel()
 	s := newSharedCluster(t)
@@ -173,6 +176,18 @@ func TestConfinedApplicationClearsItsCache(t *testing.T) {
 		if got := scanAll(t, blog, "EVAL", "return redis.call('SCAN', ARGV[1])", "0"); !slices.Equal(got, want) {
 			t.Errorf("%s: SCAN in a script shows %q, want %q", server.Name, got, want)
 		}
+		suite.Do(t, blog, "MULTI")
+		suite.Do(t, blog, "KEYS", "*")
+		for where, reply := range map[string]any{
+			"in a transaction": suite.Do(t, blog, "EXEC").([]any)[0],
+			"alone":            suite.Do(t, blog, "KEYS", "*"),
+			"in a script":      suite.Do(t, blog, "EVAL", "return redis.call('KEYS', '*')", "0"),
+			"in EVAL_RO":       suite.Do(t, blog, "EVAL_RO", "return redis.call('KEYS', '*')", "0"),
+		} {
+			if got := strings.Fields(strings.Trim(fmt.Sprint(reply), "[]")); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+				t.Errorf("%s: KEYS %s shows %q, want %q", server.Name, where, got, want)
+			}
+		}
 		plain := suite.DialNode(t, server)
 		suite.Do(t, plain, "AUTH", "plain", "plain")
 		if got, all := scanAll(t, plain, "SCAN"), suite.MustDo(t, s.leader, "DBSIZE"); int64(len(got)) != all {
@@ -190,6 +205,9 @@ func TestConfinementAtVersion6(t *testing.T) {
 		if !strings.Contains(replies, "NOPERM") || !strings.Contains(replies, "can't run this command") {
 			t.Errorf("%s: got %q", server.Name, replies)
 		}
+	}
+	for _, server := range s.servers {
+		s.sendAsBlog(server, []string{"KEYS", "*"}, []string{"EVAL", "return redis.call('KEYS', '*')", "0"})
 	}
 	s.sendAgentMessages()
 	_, err := s.leader.Do("ACL", "SETUSER", "blog", "(+flushdb db=1)")

@@ -39,6 +39,14 @@ var sharingMutations = []mutation{
 		file: "resp/acl.go", old: "if user.Confined() && r.ListsKeys() {", new: "if false {",
 		pkg: "test/e2e", test: "TestConfinementAtVersion6",
 	}, {
+		name: "sharing: list the clients that another user has reported",
+		file: "resp/client_remote.go", old: "if r.user != user {", new: "if false {",
+		pkg: "test/e2e", test: "TestApplicationsListTheirOwnClients",
+	}, {
+		name: "sharing: let an application read secret parameters",
+		file: "resp/acl_parts.go", old: " && !readsPassword(args)", new: "",
+		pkg: "test/e2e", test: "TestDangerousCommandsOfApplications",
+	}, {
 		name: "sharing: revoke sessions in any database",
 		file: "fsm/session_commands.go", old: "s.AllowsDatabase(db) && ", new: "",
 		pkg: "fsm", test: "TestSessionsKeepToDatabases",

@@ -173,7 +173,7 @@ func (s site) wantNewInstallers() {
 	s.do("admin", "holdfast init --out shop --backup-s3-addressing path; scp -r shop/db1 db1:; scp -r shop/blog db4:")
 	s.do("db4", "! sh blog/install.sh www-data", "upgrade the package first")
 	s.do("db4", "sh blog/install.sh", "Changed files: none")
-	s.do("db1", "sh db1/install.sh", "Changed files: holdfast.conf.")
+	s.do("db1", "sh db1/install.sh", "Changed files: users.acl holdfast.conf.")
 	s.do("db1", "! sh outdated/install.sh", "older")
 }
 

@@ -94,7 +94,8 @@ func TestSecondApplication(t *testing.T) {
 		}
 	}
 	s.run("ssh h9 redis-cli GET sess:secret-id", "ada")
-	s.wantRefusal("shop/blog", "h9", "another cluster or application")
+	s.wantRefusal("shop/blog", "h9", "send AUTH to that agent, as the user blog")
+	s.run(`ssh h9 "REDISCLI_AUTH=$(cat shop/blog/blog.password) redis-cli --user blog GET blog:sess:1"`, "bob")
 
 	s.run("rm shop/private/blog.password; sed -i /blog/d shop/private/users.acl")
 	s.follow("--out shop", "h8")

@@ -22,7 +22,7 @@ data:
 {{- $name := include "holdfast.name" . }}
 {{- $ownFile := include "holdfast.has" (list . "acl-file") }}
 {{- /* The rights are those that "holdfast init" gives. A node recognizes the file by its first line. */}}
-{{- $rights := dict "application" "~* &* +@all -@dangerous +info +role +keys" "monitoring" "+info" }}
+{{- $rights := dict "application" "~* &* +@all -@dangerous +info +role +keys +sort +sort_ro +restore +lastsave +client|no-evict +info|own-clients +info|parameters" "monitoring" "+info" }}
 {{- $file := "# The Helm chart writes this file.\n" }}
 {{- range $user, $rules := $rights }}
   {{- $login := get ($.Values.logins | default dict) $user | default dict }}

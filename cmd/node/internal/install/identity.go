@@ -38,6 +38,10 @@ func (i installation) checkIdentity(present, offered settings) (isUpdate bool, e
 			"Use the current directory. If that is lost, first rename %s", ours.Changes[len(ours.Changes)-1], onHost(i.manifest))
 	case isUpdate:
 		return true, nil
+	case !i.isNode() && isSameCluster && present.values["nodes"] != "":
+		return false, fmt.Errorf("this host's agent serves another application of this cluster, as the user %s. A host has only one agent, so install "+
+			"nothing, and let this application send AUTH to that agent, as the user %s with the password in this folder. To replace the other "+
+			"application instead, first rename %s", present.values["user"], offered.values["user"], onHost(i.envFile))
 	case !i.isNode() && present.values["nodes"] != "":
 		return false, fmt.Errorf("this host's agent serves another cluster or application, as the user %s at %s. Its sessions would stay behind. "+
 			"To switch nevertheless, first rename %s", present.values["user"], present.values["nodes"], onHost(i.envFile))

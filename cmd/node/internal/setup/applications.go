@@ -85,7 +85,7 @@ func (p *plan) IsConfined(application string) bool {
 // rightsOf returns the ACL rules for an application added with --application, which confine it to the keys and channels
 // under its name. The SCAN that it gets from fsm.ConfiningRule is filtered, so the plain one is denied, as is RANDOMKEY.
 func rightsOf(application string) string {
-	return confine(fmt.Sprintf("~%s:* &%[1]s:* %s -scan -randomkey", application, applicationCommands))
+	return confine(fmt.Sprintf("~%s:* &%[1]s:* %s %s -scan -randomkey", application, basicCommands, libraryCommands))
 }
 
 // sharedCommands denies the commands that show or change the functions and scripts of all applications.

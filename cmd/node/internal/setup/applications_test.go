@@ -66,3 +66,33 @@ func sharedCommandsOf(user *fsm.User) string {
 	}
 	return strings.Join(allowed, ";")
 }
+
+// Any run gives the applications of 0.6.0 what new ones get, once, and keeps the operator's denials.
+func TestApplicationsOfRelease060GetMoreCommands(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "shop")
+	mustRun(t, Command{Out: out, Hosts: []string{"db1,db2,db3"}, Application: []string{"blog"}})
+	path := filepath.Join(out, vaultFolder, usersFile)
+	made, err := os.ReadFile(path)
+	must(t, err)
+	old := strings.NewReplacer(" "+allKeysCommands, "", " "+libraryCommands, "").Replace(string(made))
+	must(t, os.WriteFile(path, []byte(old), 0o600))
+	mustRun(t, Command{Out: out})
+	if got, _ := os.ReadFile(path); old == string(made) || string(got) != string(made) {
+		t.Errorf("got\n%s\nwant\n%s", got, made)
+	}
+	if said := mustRun(t, Command{Out: out}); !strings.Contains(said, "up to date") {
+		t.Errorf("the next run: %s", said)
+	}
+
+	const generated = "user application on ~* " + basicCommands
+	for line, want := range map[string]string{
+		generated + " -sort":                    generated + " " + allKeysCommands + " -sort",
+		generated + " -scan":                    generated + " " + libraryCommands + " -scan",
+		generated + " " + resp.OwnClientsRule:   generated + " " + resp.OwnClientsRule,
+		"user application on ~* +get +set +del": "user application on ~* +get +set +del",
+	} {
+		if got := grantLibraryCommands(applicationUser, line); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

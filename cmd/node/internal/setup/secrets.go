@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -22,14 +23,10 @@ const (
 	monitoringUser  = "monitoring"
 )
 
-// applicationCommands is the ACL rule for the commands that applications may run. It includes INFO, which many client
-// libraries send when they connect, and ROLE, which they also send in Sentinel mode.
-const applicationCommands = "+@all -@dangerous +info +role"
-
 type user struct{ name, rights string }
 
 var users = []user{
-	{applicationUser, "~* &* " + applicationCommands + " +keys"},
+	{applicationUser, "~* &* " + basicCommands + " " + allKeysCommands},
 	{monitoringUser, "+info"},
 	{operatorUser, "~* &* +@all"},
 }
@@ -132,6 +129,7 @@ func (v *vault) makeUsers(applications []string) error {
 			v.editUser(u.name, confine)
 		}
 	}
+	v.updateApplications()
 	return nil
 }
 
@@ -175,11 +173,15 @@ func (v *vault) editUser(name string, edit func(line string) string) {
 	var changed []byte
 	for line := range strings.Lines(string(v.usersText())) {
 		if words := strings.Fields(line); len(words) > 1 && strings.EqualFold(words[0], "user") && words[1] == name {
-			line = edit(strings.TrimSpace(line)) + "\n"
+			if edited := edit(strings.TrimSpace(line)); edited != strings.TrimSpace(line) {
+				line = edited + "\n"
+			}
 		}
 		changed = append(changed, line...)
 	}
-	v.put(usersFile, changed)
+	if !bytes.Equal(changed, v.usersText()) {
+		v.put(usersFile, changed)
+	}
 }
 
 // usersText returns users.acl with the changes of this run.
