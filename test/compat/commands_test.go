@@ -18,8 +18,10 @@ import (
 // different says how a command differs from that of Redis.
 var different = map[string]string{
 	"acl|log":                          "this node's entries; a denial inside a script names the user but not the connection, which the log does not record",
+	"delifeq":                          "from Valkey",
+	"keys":                             "shows a [confined user](../operate/security.md#applications-that-share-a-cluster) only its own keys; fails if it exceeds a [limit](limits.md#work)",
 	"bgsave":                           "writes this node's snapshot",
-	"client|list":                      "this node's clients, and [named ones elsewhere](../operate/monitor.md#clients)",
+	"client|list":                      "this node's clients, and [named ones elsewhere](../operate/monitor.md#clients); an application sees [only its own](../operate/security.md#what-an-application-may-run)",
 	"client|maint_notifications":       "from Redis Enterprise: see [maintenance notifications](../guide/connect.md#maintenance-notifications)",
 	"script|debug":                     "there is no debugger, so only NO",
 	"client|pause":                     "pauses this node's or agent's clients; WRITE lets SORT and GEORADIUS without STORE pass; an agent holds no scripts, so its own pause also stops those flagged no-writes",
@@ -194,8 +196,8 @@ func commandsOf(t *testing.T, n *harness.Node) map[string]string {
 const commandsIntro = `Of the %d commands and subcommands of Redis 7.0, Holdfast supports %d as they are and %d with a difference; the other %d
 get Redis's error for an unknown command. It adds %d from later versions, Sentinel, Redis Enterprise and of its own.
 
-Commands of Redis 7.0 reply as in 7.0 even where later versions differ: scores have up to 17 digits, and XINFO has no
-newer fields. Commands with FIELDS take their options only before it, as in 7.4.
+Commands of Redis 7.0 reply as in 7.0 even where later versions differ, although Holdfast [reports 7.4.9](#the-reported-version).
+Commands with FIELDS take their options only before it, as in 7.4.
 `
 
 func commandsPage(t *testing.T, ours, theirs map[string]string) string {
