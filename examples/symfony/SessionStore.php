@@ -55,16 +55,28 @@ final class SessionStore extends RedisSessionHandler implements ResetInterface
             throw new RedisException('The session store has already failed in this request.');
         }
         try {
-            $this->client->clearLastError();
-            $result = $command();
-            // For a reply that begins with ERR, and for a failed send, phpredis only returns false.
-            $error = $this->client->getLastError() ?? ($result === false ? 'The connection has failed.' : null);
-            return $error ? throw new RedisException($error) : $result;
+            return $this->run($command);
         } catch (\Exception $failure) {
             $this->failed = true;
             header_register_callback(fn () => self::withholdSessionCookie());
             throw $failure;
         }
+    }
+
+    /** Also throws where phpredis only returns false, which Symfony takes for a session that does not exist. */
+    private function run(Closure $command): string|bool
+    {
+        // The only trace of a failed send is a notice, or over TLS a warning.
+        set_error_handler(fn (int $level, string $text): bool => throw new RedisException($text), E_NOTICE | E_WARNING);
+        try {
+            $this->client->clearLastError();
+            $result = $command();
+        } finally {
+            restore_error_handler();
+        }
+        // That of a reply that begins with ERR is the client's last error.
+        $error = $this->client->getLastError() ?? ($result === false ? 'The connection has failed.' : null);
+        return $error ? throw new RedisException($error) : $result;
     }
 
     /** Removes the headers that would replace or delete the session's cookie, and keeps those of other cookies. */
