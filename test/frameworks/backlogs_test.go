@@ -19,7 +19,7 @@ import (
 // programs in test/internal/clients/backlogs check the result themselves. maxmemory is that of a node with 1 GB.
 func TestBacklogs(t *testing.T) {
 	need.Programs(t, "node")
-	need.Success(t, "php", "-r", "require 'Illuminate/Queue/autoload.php'; require_once 'Illuminate/Redis/autoload.php';")
+	laravel := filepath.Join(suite.Installed(t, "laravel"), "bin", "php")
 	bull := suite.Installed(t, "bull")
 	// The limits count work, and are the same on every machine. How long three nodes take for that work is not.
 	const timeout = "--commit-timeout=10m"
@@ -32,7 +32,7 @@ func TestBacklogs(t *testing.T) {
 	})
 	host, port, _ := net.SplitHostPort(agent.Addr)
 	for program, command := range map[string][]string{
-		"laravel.php": {"php", "-d", "memory_limit=-1"}, "bull.js": {"node"}, "bullmq.js": {"node"},
+		"laravel.php": {laravel, "-d", "memory_limit=-1"}, "bull.js": {"node"}, "bullmq.js": {"node"},
 	} {
 		t.Run(program, func(t *testing.T) {
 			suite.MustDo(t, agent, "FLUSHALL")

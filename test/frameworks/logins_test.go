@@ -44,7 +44,7 @@ func TestSocketFailures(t *testing.T) {
 
 func TestLaravelGuards(t *testing.T) {
 	hasCode(t, "laravel/AppServiceProvider.php", inGuide(t, "Guards", "(?s)```php\n(.*?)\n```"))
-	preset := inGuide(t, "Laravel", "`(POLICY PRESET .*?)`")[0] // that of Laravel 8
+	preset := inGuide(t, "Laravel", `(?m)^    (POLICY PRESET .*)`)[0]
 	adminPreset := inGuide(t, "Guards", "`(POLICY PRESET .*?)`")[0]
 	bothPaths := inGuide(t, "Guards", "`(PATH .*?)`")[0]
 	t.Run("without a recipe", func(t *testing.T) { presets.CheckMissedGuard(t, preset) })

@@ -25,7 +25,7 @@ var poolSizes = map[string]int{
 	"aiohttp": 50,
 	"Go":      10 * runtime.GOMAXPROCS(0),
 	"gorilla": 50,
-	"Rails":   1,
+	"Rails":   5,
 }
 
 const (

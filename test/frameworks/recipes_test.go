@@ -43,6 +43,9 @@ type recipe struct {
 const (
 	php          = "PHP_CLI_SERVER_WORKERS=8 php -q -d display_errors=0 -d log_errors=1 -d error_log=/dev/stderr -S 127.0.0.1:$PORT "
 	django       = "PYTHONPATH=$INSTALLED python3 -m django runserver --noreload --settings settings $PORT"
+	rackup       = "rackup --include . --quiet --env production --host 127.0.0.1 --port $PORT"
+	installed    = "PATH=$INSTALLED/bin:$PATH "
+	withSettings = "env $(cat settings.env) " + php + "index.php"
 	djangoPrefix = ":1:django.contrib.sessions.cache"
 	indexed      = "Spring Boot, indexed"
 	phpredis     = "PHP with phpredis's handler"
@@ -60,11 +63,11 @@ var recipes = []recipe{
 	{name: phpredis, run: unchangedPHP + php + prepended, prefix: "PHPREDIS_SESSION:", locks: true},
 	{name: phpredis + ", version 6", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
 		run: unchangedPHP + "PHP_INI_SCAN_DIR= " + php + prepended + " -d extension=$INSTALLED/redis.so"},
-	{name: "Laravel", run: "env $(cat settings.env) " + php + "index.php", prefix: "laravel_database_laravel_cache:", caches: true},
+	{name: "Laravel", run: installed + withSettings, needs: "laravel", prefix: "laravel-database-laravel-cache-", caches: true},
 	{name: "Django", run: django, needs: "django", prefix: djangoPrefix, caches: true},
 	{name: "Django, async", run: "ASYNC=1 " + django, needs: "django", prefix: djangoPrefix},
 	{name: "Flask", run: "PYTHONPATH=$INSTALLED python3 -m flask run --port $PORT", needs: "flask", prefix: "session:", caches: true},
-	{name: "Rails", run: "rackup --include . --quiet --env production --host 127.0.0.1 --port $PORT", prefix: "_session_id:2::", caches: true},
+	{name: "Rails", run: installed + rackup, needs: "rails", prefix: "_session_id:2::", caches: true},
 	{name: "Spring Boot", prefix: "spring:session:sessions:", caches: true},
 	{name: indexed, run: "--spring.profiles.active=indexed", prefix: "indexed:session:sessions:"},
 	{name: "Go", run: "./app", prefix: "scs:session:"},
@@ -73,7 +76,10 @@ var recipes = []recipe{
 // allRecipes adds those that meet only refusals and failed commands, and not the faults of TestFrameworks.
 var allRecipes = append(slices.Clone(recipes),
 	recipe{name: "Spring Boot, logout in a controller", logout: "leave"},
-	recipe{name: "Symfony", run: "env $(cat settings.env) " + php + "index.php"},
+	recipe{name: "Symfony", run: installed + withSettings, needs: "symfony"},
+	recipe{name: "Symfony, SET XX", run: "SET_XX=1 " + installed + withSettings, needs: "symfony"},
+	recipe{name: "Symfony, 5.4", run: withSettings},
+	recipe{name: "Rails, 6.1", run: rackup},
 	recipe{name: "ASP.NET Core", run: "--urls http://127.0.0.1:$PORT"},
 	recipe{name: "Fastify", shared: true},
 	recipe{name: "Koa", shared: true},
@@ -152,6 +158,15 @@ func (r recipe) files(t *testing.T) map[string]string {
 	return files
 }
 
+// command returns the shell command that starts the application.
+func (r recipe) command(t *testing.T) string {
+	t.Helper()
+	if r.needs == "" {
+		return r.run
+	}
+	return strings.ReplaceAll(r.run, "$INSTALLED", suite.Installed(t, r.needs))
+}
+
 // application is a recipe that runs.
 type application struct {
 	recipe
@@ -164,11 +179,7 @@ func (r recipe) start(t *testing.T, store string, users int) *application {
 	t.Helper()
 	need.NodeModules(t, suite.ClientsDir())
 	need.Programs(t, "rackup")
-	need.Success(t, "php", "-r", "new Redis(); require 'Illuminate/autoload.php';")
-	run := r.run
-	if r.needs != "" {
-		run = strings.ReplaceAll(run, "$INSTALLED", suite.Installed(t, r.needs))
-	}
+	need.Success(t, "php", "--ri", "redis")
 	port, err := strconv.Atoi(suite.UnusedPort(t))
 	must(t, err)
 	switch {
@@ -179,7 +190,7 @@ func (r recipe) start(t *testing.T, store string, users int) *application {
 	default:
 		files := r.files(t)
 		suite.UseAgent(files, store)
-		suite.StartFrameworkFrom(t, r.section(), run, port, files)
+		suite.StartFrameworkFrom(t, r.section(), r.command(t), port, files)
 	}
 	a := &application{recipe: r, port: port}
 	for range users {

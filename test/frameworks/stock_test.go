@@ -24,12 +24,12 @@ type comparison struct {
 
 func comparisons() []comparison {
 	cached := []move{get("/cached?word=x")}
-	symfonyWithOptions := `SESSION_URL="$(cut -d= -f2- settings.env)&prefix=shop:&ttl=900" ` + php + "index.php"
+	symfonyWithOptions := `SESSION_URL="$(cut -d= -f2- settings.env)&prefix=shop:&ttl=900" ` + installed + php + "index.php"
 	return []comparison{
 		{recipe: recipeNamed("Express")},
 		{recipe: recipeNamed("Laravel"), acts: true, pages: cached},
 		{recipe: recipeNamed("Symfony"), acts: true},
-		{recipe: recipe{name: "Symfony, prefix and ttl", run: symfonyWithOptions}},
+		{recipe: recipe{name: "Symfony, prefix and ttl", run: symfonyWithOptions, needs: "symfony"}},
 		{recipe: withLocalCache("Django"), acts: true, pages: cached},
 		{recipe: recipeNamed("Django, async")},
 		{recipe: recipeNamed("Flask"), pages: cached},

@@ -61,7 +61,10 @@ type application struct {
 	noRenewal       bool
 }
 
-const phpServer = "PHP_CLI_SERVER_WORKERS=4 php -d variables_order=EGPCS -S 127.0.0.1:$PORT "
+const (
+	phpServer = "PHP_CLI_SERVER_WORKERS=4 php -d variables_order=EGPCS -S 127.0.0.1:$PORT "
+	rackup    = "rackup --host 127.0.0.1 --port $PORT"
+)
 
 // applications are all but expressApplications.
 var applications = []application{
@@ -76,10 +79,11 @@ var applications = []application{
 		command: php("-d redis.session.locking_enabled=1 -d redis.session.lock_retries=-1 -d session.serialize_handler=php_serialize index.php")},
 	{name: "PHP, Holdfast's handler", options: "php PATH user_id", dir: "php", locks: true, logins: "keep clear", logouts: "unset clear cookie",
 		command: php("-d session.use_strict_mode=1 index.php"), env: []string{"HANDLER=1"}},
-	{name: "Laravel", options: "laravel PREFIX laravel_database_laravel_cache:", dir: "laravel",
-		command: php("index.php", "Illuminate"), logins: "keep", logouts: "unset clear"},
-	{name: "Symfony", options: "symfony PATH username", dir: "symfony", logouts: "/unset",
-		command: php("index.php", "Symfony/Bundle/FrameworkBundle", "Symfony/Bundle/SecurityBundle")},
+	{name: "Laravel", options: "laravel", dir: "laravel", command: laravel, logins: "keep", logouts: "unset clear"},
+	{name: "Laravel, older settings", options: "laravel PREFIX laravel_database_laravel_cache_", dir: "laravel", command: laravel,
+		env: []string{"OLDER_SETTINGS=1"}, logins: "keep", logouts: "unset clear"},
+	{name: "Symfony", options: "symfony PATH username", dir: "symfony", command: symfony, logouts: "/unset"},
+	{name: "Symfony, SET XX", options: "symfony PATH username", dir: "symfony", command: symfony, env: []string{"SET_XX=1"}, logouts: "/unset"},
 	{name: "Django", options: "django", dir: "django", command: python("django"), logins: "keep", logouts: "unset", logsInAt: "/return"},
 	{name: "Django, JSON", options: "django PREFIX shop:1:django.contrib.sessions.cache", dir: "django", command: python("django"),
 		env: []string{"JSON=1"}, logins: "keep", logouts: "unset", logsInAt: "/return"},
@@ -88,9 +92,11 @@ var applications = []application{
 		noRenewal: true},
 	{name: "aiohttp, aiohttp-security", options: "aiohttp", dir: "aiohttp", command: python("aiohttp"),
 		env: []string{"SECURITY=1"}, logins: "keep clear", logouts: "unset", noRenewal: true},
-	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails("cache_store"), logins: "keep", logouts: "unset destroy",
+	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails, logins: "keep", logouts: "unset destroy",
 		impersonations: "pretender"},
-	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: rails("redis_store"), logins: "keep", logouts: "unset destroy",
+	{name: "Rails 6.1, cache_store", options: "rails", dir: "rails", command: olderRails("cache_store"), logins: "keep", logouts: "unset destroy",
+		impersonations: "pretender"},
+	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: olderRails("redis_store"), logins: "keep", logouts: "unset destroy",
 		impersonations: "pretender"},
 	{name: "scs", options: "scs PATH userID", dir: "go", command: goRun("scs"), logins: "keep", logouts: "unset regenerate"},
 	{name: "gorilla", options: "gorilla PATH user_id", dir: "go", command: goRun("gorilla"), logins: "clear", logouts: "unset", noRenewal: true},
@@ -123,15 +129,21 @@ func node(file string) func(*testing.T) string {
 	}
 }
 
-func php(arguments string, libraries ...string) func(*testing.T) string {
+func php(arguments string) func(*testing.T) string {
 	return func(t *testing.T) string {
 		need.Success(t, "php", "--ri", "redis")
-		for _, library := range libraries {
-			need.Success(t, "php", "-r", "require '"+library+"/autoload.php';")
-		}
 		return phpServer + arguments
 	}
 }
+
+// installed returns the start of a shell command that takes its program from a directory that scripts/deps has filled.
+func installed(t *testing.T, name string) string {
+	return "PATH='" + suite.Installed(t, name) + "/bin':$PATH "
+}
+
+func laravel(t *testing.T) string { return installed(t, "laravel") + phpServer + "index.php" }
+
+func symfony(t *testing.T) string { return installed(t, "symfony") + phpServer + "index.php" }
 
 func python(packages string) func(*testing.T) string {
 	return func(t *testing.T) string {
@@ -139,10 +151,14 @@ func python(packages string) func(*testing.T) string {
 	}
 }
 
-func rails(store string) func(*testing.T) string {
+func rails(t *testing.T) string { return installed(t, "rails") + "STORE=cache_store " + rackup }
+
+// olderRails is that of Debian 12, the last with redis-actionpack. It writes the oldest format of cache entries. It also checks that
+// a session exists before it saves it, as Rails's newest source does and the release that rails runs does not.
+func olderRails(store string) func(*testing.T) string {
 	return func(t *testing.T) string {
 		need.Success(t, "gem", "which", "devise", "redis-actionpack")
-		return "STORE=" + store + " rackup --host 127.0.0.1 --port $PORT"
+		return "STORE=" + store + " " + rackup
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 func startGuards(t *testing.T, env ...string) run {
-	laravel := application{name: "Laravel", dir: "laravel", command: php("index.php", "Illuminate")}
-	return laravel.runOn(t, suite.Start(t).Nodes[0], env...)
+	a := application{name: "Laravel", dir: "laravel", command: laravel}
+	return a.runOn(t, suite.Start(t).Nodes[0], env...)
 }
 
 // adminTab returns a tab of the same browser that uses the routes of the guard admin.

@@ -22,7 +22,7 @@ $queue->setContainer($container);
 for ($added = 0; $added < $count; $added += 1000) {
     $redis->connection()->pipeline(function () use ($queue): void {
         for ($i = 0; $i < 1000; $i++) {
-            $queue->later(-60, 'SendMail', ['text' => str_repeat('x', 800)]);
+            $queue->later(-60, 'SendMail', ['text' => str_repeat('x', 765)]);
         }
     });
 }

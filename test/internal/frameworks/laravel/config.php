@@ -13,18 +13,20 @@ return [
     ], 'locale' => 'en'],
     'cache' => [
         'default' => env('CACHE_STORE'),
-        'prefix' => 'laravel_cache',
+        'prefix' => 'laravel-cache-',
+        'serializable_classes' => false,
         'stores' => ['redis' => ['driver' => 'redis', 'connection' => 'cache']],
     ],
     'database' => ['redis' => [
         'client' => 'phpredis',
-        'options' => ['prefix' => 'laravel_database_'],
+        'options' => ['prefix' => 'laravel-database-'],
         'default' => ['host' => '127.0.0.1', 'port' => 6379, 'database' => 0, 'read_timeout' => 12],
         'cache' => ['host' => '127.0.0.1', 'port' => 6379, 'database' => 1, 'read_timeout' => 12],
     ]],
     'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],
     'session' => [
         'driver' => env('SESSION_DRIVER'),
+        'serialization' => 'json',
         'lifetime' => 120,
         'expire_on_close' => false,
         'lottery' => [2, 100],

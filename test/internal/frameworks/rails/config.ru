@@ -3,18 +3,20 @@ require 'active_support/all'
 require 'action_controller/railtie'
 
 class App < Rails::Application
+  config.load_defaults Rails::VERSION::STRING.to_f
+  config.action_controller.allow_forgery_protection = false
   config.secret_key_base = 'of the tests'
   config.eager_load = false
   config.hosts.clear
   config.logger = Logger.new($stderr, level: :warn)
 
-  agent = { url: 'redis://127.0.0.1:6379', read_timeout: 12, reconnect_attempts: 0 }
-  sessions = ActiveSupport::Cache.lookup_store(:redis_cache_store, **agent)
+  agent = { url: 'redis://127.0.0.1:6379', connect_timeout: 12, read_timeout: 12, write_timeout: 12, pool: { timeout: 30 } }
+  sessions = ActiveSupport::Cache.lookup_store(:redis_cache_store, **agent, reconnect_attempts: 1)
   config.session_store :cache_store, cache: sessions
 
   config.cache_store = :memory_store
   unless ENV['LOCAL_CACHE']
-    config.cache_store = :redis_cache_store, { **agent, namespace: 'cache' }
+    config.cache_store = :redis_cache_store, { **agent, namespace: 'cache', reconnect_attempts: 0 }
   end
 
   require 'raise_store_errors'

@@ -1,6 +1,9 @@
 <?php
 
-// The settings of Laravel's skeleton, with SESSION_DRIVER=redis and a second guard.
+// The settings of Laravel's skeleton, with SESSION_DRIVER=redis and a second guard. With $OLDER_SETTINGS, the
+// prefixes and the serializer are those that an application keeps from Laravel 11.
+
+$older = (bool) getenv('OLDER_SETTINGS');
 
 return [
     'app' => [
@@ -27,15 +30,20 @@ return [
         ],
         'providers' => ['users' => ['driver' => 'anybody'], 'admins' => ['driver' => 'anybody']],
     ],
-    'cache' => ['prefix' => 'laravel_cache', 'stores' => ['redis' => ['driver' => 'redis']]],
+    'cache' => [
+        'prefix' => $older ? 'laravel_cache_' : 'laravel-cache-',
+        'serializable_classes' => false,
+        'stores' => ['redis' => ['driver' => 'redis']],
+    ],
     'database' => ['redis' => [
         'client' => 'phpredis',
-        'options' => ['prefix' => getenv('KEY_PREFIX') ?: 'laravel_database_'],
+        'options' => ['prefix' => getenv('KEY_PREFIX') ?: ($older ? 'laravel_database_' : 'laravel-database-')],
         'default' => ['host' => '127.0.0.1', 'port' => getenv('REDIS_PORT')],
     ]],
     'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],
     'session' => [
         'driver' => 'redis',
+        'serialization' => $older ? 'php' : 'json',
         'lifetime' => 120,
         'expire_on_close' => false,
         'lottery' => [2, 100],

@@ -26,7 +26,7 @@ $kernel->bootstrap();
 Auth::provider('anybody', fn () => new class implements Contracts\Auth\UserProvider {
     public function retrieveById($id)
     {
-        return new GenericUser(['id' => (int) $id, 'remember_token' => null]);
+        return new GenericUser(['id' => (int) $id, 'password' => 'secret', 'remember_token' => null]);
     }
 
     public function retrieveByCredentials(array $credentials)
@@ -37,6 +37,10 @@ Auth::provider('anybody', fn () => new class implements Contracts\Auth\UserProvi
     public function validateCredentials(Authenticatable $user, array $credentials)
     {
         return $credentials['password'] === 'secret';
+    }
+
+    public function rehashPasswordIfRequired(Authenticatable $user, array $credentials, bool $force = false)
+    {
     }
 
     public function retrieveByToken($id, $token)

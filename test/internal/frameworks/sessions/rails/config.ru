@@ -4,9 +4,11 @@ require 'active_model'
 require 'action_controller/railtie'
 require 'devise'
 require 'net/http'
-require 'redis-actionpack'
+require 'redis-actionpack' if ENV.fetch('STORE') == 'redis_store'
 
 class App < Rails::Application
+  config.load_defaults Rails::VERSION::STRING.to_f
+  config.action_controller.allow_forgery_protection = false
   config.root = ENV.fetch('TMPDIR')
   config.paths['config/routes.rb'] = File.expand_path('routes.rb')
   config.secret_key_base = 'of the tests'
@@ -25,7 +27,6 @@ end
 
 Devise.setup do |config|
   config.secret_key = 'of the tests'
-  config.stretches = 4
 end
 
 # Any number is a user. The class is its own ORM adapter.
@@ -46,8 +47,9 @@ class User
     new(id: Array(key).first)
   end
 
+  # Devise puts its start into the session. Checking a password against it would need bcrypt, which is compiled.
   def encrypted_password
-    @@digest ||= password_digest('secret')
+    "$2a$04$#{'x' * 53}"
   end
 end
 
@@ -58,7 +60,7 @@ class HomeController < ActionController::Base
 
   def login
     user = User.get(params[:user].to_i)
-    return head :unauthorized unless user.valid_password?(params[:password])
+    return head :unauthorized unless params[:password] == 'secret'
 
     params[:way] == 'keep' ? bypass_sign_in(user) : sign_in(user)
     render plain: 'welcome'

@@ -4,6 +4,7 @@ namespace App;
 
 use Symfony\Bundle\FrameworkBundle\FrameworkBundle;
 use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
+use Symfony\Bundle\SecurityBundle\Security;
 use Symfony\Bundle\SecurityBundle\SecurityBundle;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
@@ -14,7 +15,6 @@ use Symfony\Component\HttpKernel;
 use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
 use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
 use Symfony\Component\Security\Core\Authentication\Token\UsernamePasswordToken;
-use Symfony\Component\Security\Core\Security;
 use Symfony\Component\Security\Core\User\InMemoryUser;
 use Symfony\Component\Security\Http\Event\SwitchUserEvent;
 use Symfony\Component\Security\Http\SecurityEvents;
@@ -43,15 +43,12 @@ class Kernel extends HttpKernel\Kernel implements EventSubscriberInterface
     {
         $container->extension('framework', [
             'secret' => 'of the tests',
-            'router' => ['utf8' => true],
             'session' => [
                 'handler_id' => 'redis://127.0.0.1:' . getenv('REDIS_PORT')
                     . (getenv('KEY_PREFIX') ? '?prefix=' . getenv('KEY_PREFIX') : ''),
-                'storage_factory_id' => 'session.storage.factory.native',
             ],
         ]);
         $container->extension('security', [
-            'enable_authenticator_manager' => true,
             'password_hashers' => [InMemoryUser::class => 'plaintext'],
             'providers' => ['users' => ['memory' => ['users' => [
                 ['identifier' => '4711', 'password' => 'secret', 'roles' => 'ROLE_USER'],
@@ -103,23 +100,23 @@ class Kernel extends HttpKernel\Kernel implements EventSubscriberInterface
     public function note(Request $request): Response
     {
         $session = $request->getSession();
-        if ($request->get('way') === 'save') {
+        if ($this->parameter($request, 'way') === 'save') {
             $session->set('visits', 0);
             $session->save();
         }
         $cart = $session->get('cart', '');
         $this->pause($request);
-        if ($request->get('name') === 'cart') {
-            $session->set('cart', $cart . $request->get('word'));
+        if ($this->parameter($request, 'name') === 'cart') {
+            $session->set('cart', $cart . $this->parameter($request, 'word'));
         } else {
-            $session->getFlashBag()->set('message', $request->get('word'));
+            $session->getFlashBag()->set('message', $this->parameter($request, 'word'));
         }
         return new Response('noted');
     }
 
     public function switch(Request $request, TokenStorageInterface $tokens): Response
     {
-        $user = new InMemoryUser($request->get('user'), 'secret', ['ROLE_USER']);
+        $user = new InMemoryUser($this->parameter($request, 'user'), 'secret', ['ROLE_USER']);
         $tokens->setToken(new UsernamePasswordToken($user, 'main', $user->getRoles()));
         return new Response('switched');
     }
@@ -127,7 +124,7 @@ class Kernel extends HttpKernel\Kernel implements EventSubscriberInterface
     /** Redirects to the link that a page would show for the firewall's switch_user. */
     public function impersonate(Request $request): Response
     {
-        $query = ['_switch_user' => $request->get('user'), 'slow' => $request->get('slow')];
+        $query = ['_switch_user' => $this->parameter($request, 'user'), 'slow' => $this->parameter($request, 'slow')];
         return new RedirectResponse('/say/switched?' . http_build_query($query));
     }
 
@@ -147,7 +144,7 @@ class Kernel extends HttpKernel\Kernel implements EventSubscriberInterface
     public function unset(Request $request, TokenStorageInterface $tokens): Response
     {
         $tokens->setToken(null);
-        $request->getSession()->getFlashBag()->set('message', $request->get('word'));
+        $request->getSession()->getFlashBag()->set('message', $this->parameter($request, 'word'));
         return new Response('goodbye');
     }
 
@@ -156,9 +153,14 @@ class Kernel extends HttpKernel\Kernel implements EventSubscriberInterface
         return new Response($word);
     }
 
+    private function parameter(Request $request, string $name): ?string
+    {
+        return $request->attributes->get($name) ?? $request->query->get($name) ?? $request->request->get($name);
+    }
+
     private function pause(Request $request): void
     {
-        if ($request->get('slow')) {
+        if ($this->parameter($request, 'slow')) {
             file_get_contents(getenv('GATE'));
         }
     }
