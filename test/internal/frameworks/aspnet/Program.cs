@@ -10,6 +10,11 @@ builder.Services.AddTransient<Microsoft.AspNetCore.Session.ISessionStore, Holdfa
 
 var app = builder.Build();
 app.UseSession();
+app.Use(async (context, next) =>
+{
+    await context.Session.LoadAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    await next(context);
+});
 
 app.MapPost("/", (HttpContext context) =>
 {
