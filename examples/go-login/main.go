@@ -21,6 +21,7 @@ func main() {
 	sessions.Store = goredisstore.New(redis.NewClient(&redis.Options{
 		Addr:        cmp.Or(os.Getenv("AGENT_ADDRESS"), "127.0.0.1:6379"), // the address may also be the path of the agent's Unix socket
 		ReadTimeout: 12 * time.Second,
+		PoolTimeout: time.Minute,
 		MaxRetries:  -1,
 	}))
 

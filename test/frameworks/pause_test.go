@@ -45,18 +45,23 @@ func TestPagesWaitThroughPause(t *testing.T) {
 			d := deploy(t)
 			d.enableSpringEvents()
 			c := newCrowd(t, d, r)
-			// A busy machine can prolong a pause, or keep pages from arriving in time. Such a pause proves nothing.
-			var err error
-			for range 5 {
-				err = c.waitThroughPause(t)
-				if err == nil || t.Failed() {
-					return
-				}
-				t.Logf("this pause does not count: %v", err)
-			}
-			t.Fatalf("no pause has counted: %v", err)
+			untilPauseCounts(t, func() error { return c.waitThroughPause(t) })
 		})
 	}
+}
+
+// untilPauseCounts repeats a check while it returns an error, which says that its pause proves nothing. A busy machine can
+// prolong a pause, or keep pages from arriving in time.
+func untilPauseCounts(t *testing.T, check func() error) {
+	const attempts = 5
+	for range attempts {
+		err := check()
+		if err == nil || t.Failed() {
+			return
+		}
+		t.Logf("this pause does not count: %v", err)
+	}
+	t.Fatalf("none of %d pauses has counted", attempts)
 }
 
 // crowd is the users of an application, who all request a page during a pause.

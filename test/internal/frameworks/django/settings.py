@@ -14,7 +14,7 @@ LOGGING = {
     'loggers': {'django.request': {'handlers': ['stderr']}},
 }
 
-AGENT = 'redis://127.0.0.1:6379?socket_timeout=12'
+AGENT = 'redis://127.0.0.1:6379?socket_timeout=12&timeout=60'
 pool = BlockingConnectionPool.from_url(AGENT)
 STORE = {'LOCATION': AGENT, 'OPTIONS': {'pool_class': SimpleNamespace(from_url=lambda *_, **__: pool)}}
 CACHES = {

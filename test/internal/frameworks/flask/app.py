@@ -6,7 +6,7 @@ from redis import BlockingConnectionPool, Redis
 
 app = Flask(__name__)
 
-client = Redis.from_pool(BlockingConnectionPool.from_url('redis://127.0.0.1:6379?socket_timeout=12'))
+client = Redis.from_pool(BlockingConnectionPool.from_url('redis://127.0.0.1:6379?socket_timeout=12&timeout=60'))
 app.config.update(SESSION_TYPE='redis', SESSION_REDIS=client)
 Session(app)
 

@@ -18,6 +18,7 @@ func main() {
 	sessions.Store = goredisstore.New(redis.NewClient(&redis.Options{
 		Addr:        "127.0.0.1:6379",
 		ReadTimeout: 12 * time.Second,
+		PoolTimeout: time.Minute,
 		MaxRetries:  -1,
 	}))
 

@@ -131,7 +131,7 @@ async def logout(request: web.Request) -> web.Response:
 app = web.Application()
 app.add_routes(routes)
 url = f"redis://127.0.0.1:{os.environ['REDIS_PORT']}"
-pool = BlockingConnectionPool.from_url(url, socket_timeout=12)
+pool = BlockingConnectionPool.from_url(url, socket_timeout=12, timeout=60)
 storage = RedisStorage(Redis.from_pool(pool))
 if 'KEY_PREFIX' in os.environ:
     storage = PrefixedStorage(Redis.from_pool(pool))

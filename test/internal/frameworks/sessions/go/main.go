@@ -2,14 +2,17 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log"
 	"net/http"
 	"os"
+	"time"
 
 	"github.com/alexedwards/scs/goredisstore"
 	"github.com/alexedwards/scs/v2"
 	"github.com/boj/redistore"
+	redigo "github.com/gomodule/redigo/redis"
 	"github.com/gorilla/sessions"
 	"github.com/redis/go-redis/v9"
 
@@ -87,8 +90,14 @@ func withGorilla(address string) http.Handler {
 	if err != nil {
 		log.Fatal(err)
 	}
-	store.Pool.MaxActive = 50
-	store.Pool.Wait = true
+	pool := store.Pool
+	pool.MaxActive = 50
+	pool.Wait = true
+	store.Pool = &redigo.Pool{Dial: func() (redigo.Conn, error) { // redistore itself would wait without a limit
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		return pool.GetContext(ctx)
+	}}
 	if prefix := os.Getenv("KEY_PREFIX"); prefix != "" {
 		store.SetKeyPrefix(prefix)
 	}
