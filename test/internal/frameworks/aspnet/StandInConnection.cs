@@ -43,13 +43,16 @@ sealed class StandInConnection
             {
                 var line = await ReadLineAsync(reader);
                 var strings = await ReadStringsAsync(reader, line);
-                unanswered.TryDequeue(out var reply);
+                if (!unanswered.TryDequeue(out var reply))
+                {
+                    throw new IOException(line); // An agent at maxclients says so before the first command.
+                }
                 if (line is ['-', .. var error])
                 {
-                    reply!.SetException(new IOException(error));
+                    reply.SetException(new IOException(error));
                     continue;
                 }
-                reply!.SetResult(strings);
+                reply.SetResult(strings);
             }
         }
         catch (IOException failure)
