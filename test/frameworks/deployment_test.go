@@ -47,6 +47,8 @@ func deploy(t *testing.T) *deployment {
 	d.startAgent(d.agent)
 	d.operator = d.newAgent("operator/cluster.conf", c.Base+8)
 	d.startAgent(d.operator)
+	enableSpringEvents := inGuide(t, "Spring Boot", `(?m)^    (CONFIG SET .*)`)[0]
+	suite.MustDo(t, d.operator, strings.Fields(enableSpringEvents)...)
 	return d
 }
 

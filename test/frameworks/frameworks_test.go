@@ -35,21 +35,14 @@ func TestFrameworks(t *testing.T) {
 // checkRequiredLines has the applications without their optional files meet the faults that no user may notice.
 func checkRequiredLines(t *testing.T) {
 	d := deploy(t)
-	d.enableSpringEvents()
 	unnoticed := slices.DeleteFunc(d.faults(), func(f fault) bool { return !f.unnoticed })
 	s := startSite(t, d.agent.Addr, requiredRecipes)
 	s.endure(t, unnoticed)
 }
 
-func (d *deployment) enableSpringEvents() {
-	command := inGuide(d.t, "Spring Boot", `(?m)^    (CONFIG SET .*)`)[0]
-	suite.MustDo(d.t, d.operator, strings.Fields(command)...)
-}
-
 func checkRecipes(t *testing.T, policies bool) {
 	t.Parallel()
 	d := deploy(t)
-	d.enableSpringEvents()
 	s := startSite(t, d.agent.Addr, recipes)
 	if policies {
 		d.shell("holdfast sessions detect --apply --config shop/operator/cluster.conf")

@@ -43,7 +43,6 @@ func TestPagesWaitThroughPause(t *testing.T) {
 	for _, r := range requiredRecipes {
 		t.Run(r.name, func(t *testing.T) {
 			d := deploy(t)
-			d.enableSpringEvents()
 			c := newCrowd(t, d, r)
 			untilPauseCounts(t, func() error { return c.waitThroughPause(t) })
 		})

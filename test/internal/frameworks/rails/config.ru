@@ -10,7 +10,7 @@ class App < Rails::Application
   config.hosts.clear
   config.logger = Logger.new($stderr, level: :warn)
 
-  agent = { url: 'redis://127.0.0.1:6379', connect_timeout: 12, read_timeout: 12, write_timeout: 12, pool: { timeout: 30 } }
+  agent = { url: 'redis://127.0.0.1:6379', connect_timeout: 12, read_timeout: 12, write_timeout: 12, pool: { timeout: 60 } }
   sessions = ActiveSupport::Cache.lookup_store(:redis_cache_store, **agent, reconnect_attempts: 1)
   config.session_store :cache_store, cache: sessions
 
