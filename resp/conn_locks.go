@@ -22,6 +22,7 @@ type heldLocks struct {
 	profile  *profile
 
 	mu    sync.Mutex
+	store Store       // the same as login.store
 	set   *lockSet    // nil if the connection holds no lock
 	timer *time.Timer // runs renew; nil unless a renewal is scheduled or running
 	due   time.Time   // when timer fires, or has fired
@@ -66,6 +67,19 @@ func (h *heldLocks) hold(set *lockSet, within time.Duration) {
 		h.timer.Reset(within)
 		h.due = due
 	}
+}
+
+// useStore follows a change of login.store.
+func (h *heldLocks) useStore(store Store) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.store = store
+}
+
+func (h *heldLocks) currentStore() Store {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.store
 }
 
 // held returns the locks, or nil if there are none.
@@ -115,17 +129,19 @@ func (h *heldLocks) renew() {
 func (h *heldLocks) expire(ctx context.Context, set *lockSet, seconds int64) {
 	ctx, cancel := context.WithTimeout(ctx, h.env.cfg.CommitTimeout)
 	defer cancel()
-	info := h.profile.currentInfo()
-	user := h.accounts.user(info.user)
-	if user == nil || !h.pause.wait(ctx, true) {
+	if !h.pause.wait(ctx, true) {
+		return
+	}
+	user := h.accounts.user(h.profile.currentInfo().user)
+	if user == nil {
 		return
 	}
 	request := requestOf(fsm.Call{DB: set.DB, Args: set.expiration(seconds)})
 	if !user.Unrestricted() {
 		request.User = user.Name
 	}
-	replies, err := info.store.Write(ctx, []fsm.Request{request}, h.env.cfg.GroupBytes)
-	if err == nil && replies[0].IsError() {
+	replies, err := h.currentStore().Write(ctx, []fsm.Request{request}, h.env.cfg.GroupBytes)
+	if err == nil && len(replies) > 0 && replies[0].IsError() {
 		h.env.limitedLog.Warn("cannot renew or release a client's locks", "client", h.sock.address(), "error", string(replies[0]))
 	}
 }

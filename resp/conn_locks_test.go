@@ -118,6 +118,17 @@ func TestHoldLocks(t *testing.T) {
 	})
 }
 
+// A renewal may be due before the connection's first commands have been answered.
+func TestHoldLocksDuringFirstCommands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+		holder, other := l.dial(t), l.dial(t)
+		other.do("CLIENT", "PAUSE", "8000", "WRITE")
+		holder.send(command("HOLDLOCKS", "token", "20", "k") + command("SET", "k", "token", "EX", "20"))
+		other.wantLockAfter(40*time.Second, true)
+	})
+}
+
 func TestHoldLocksRefusals(t *testing.T) {
 	withLock(t, "the earlier locks stay held", func(t *testing.T, _ *Server, _ *memoryStore, holder, other *testClient) {
 		other.want("+OK\r\n", "ACL", "SETUSER", "app", "on", ">secret", "~k*", "+@all")

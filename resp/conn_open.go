@@ -52,6 +52,7 @@ func (c *conn) useStore(store Store) {
 	if store != c.login.store {
 		c.watch.lose(c.login.store) // a WATCH belongs to the earlier user's Store, so the next EXEC has to abort
 	}
+	c.locks.useStore(store)
 	c.login.useStore(store, c.subs.need)
 }
 
