@@ -121,9 +121,12 @@ func TestHoldLocks(t *testing.T) {
 // A renewal may be due before the connection's first commands have been answered.
 func TestHoldLocksDuringFirstCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
-		holder, other := l.dial(t), l.dial(t)
+		cfg := DefaultConfig()
+		cfg.ProtectedMode = false // so that a connection needs no check after it is accepted
+		_, l := serveInMemory(t, cfg, newMemoryStore())
+		other := l.dial(t)
 		other.do("CLIENT", "PAUSE", "8000", "WRITE")
+		holder := l.dial(t)
 		holder.send(command("HOLDLOCKS", "token", "20", "k") + command("SET", "k", "token", "EX", "20"))
 		other.wantLockAfter(40*time.Second, true)
 	})

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 )
 
 // failures are what the agent gets in place of a command. A script that returns an error keeps the replies in their order.
@@ -27,7 +28,14 @@ func failEachCommand(t *testing.T) {
 				t.Parallel()
 			}
 			var o outage
-			dial := func() (net.Conn, error) { return net.Dial("tcp", d.agent.Addr) }
+			dial := func() (net.Conn, error) {
+				server, err := net.Dial("tcp", d.agent.Addr)
+				if err == nil && r.locks && o.hasReset() {
+					// phpredis 5 reconnects, and would wait 12 s for the other replies of its pipeline.
+					err = server.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+				}
+				return server, err
+			}
 			a := r.start(t, relay(t, dial, o.edit), 1)
 			for _, request := range requests {
 				for failure := range failures {
@@ -79,8 +87,16 @@ func (o *outage) begin(replacement []string, toPass, toFail int) {
 func (o *outage) end() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.toFail = 0
-	return o.hit
+	hit := o.hit
+	o.toFail, o.hit = 0, false
+	return hit
+}
+
+// hasReset reports whether the outage has reset a connection, and has not ended.
+func (o *outage) hasReset() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.hit && o.replacement == nil
 }
 
 func (o *outage) edit(command []string) []string {

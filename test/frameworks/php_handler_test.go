@@ -172,8 +172,6 @@ func TestPHPHandlerRoundTrips(t *testing.T) {
 		pageAt(store.Addr)("", count) // loads the script
 		dial := func() (net.Conn, error) { return net.Dial("tcp", store.Addr) }
 
-		// The page would wait forever for a reply to any command but the last of each round trip.
-		var pipeline [][]string
 		trips := make(chan string, 100)
 		recorder := listen(t, func(client *net.TCPConn) {
 			defer client.Close()
@@ -183,18 +181,13 @@ func TestPHPHandlerRoundTrips(t *testing.T) {
 			}
 			defer server.Close()
 			go io.Copy(client, server)
-			readCommands(client, func(command []string) bool {
-				pipeline = append(pipeline, command)
-				if command[0] != "PTTL" && command[0] != "EVALSHA" {
-					return true
-				}
+			readPipelines(client, func(pipeline [][]string) bool {
 				var names []string
 				var request []byte
-				for _, c := range pipeline {
-					names = append(names, c[0])
-					request = harness.AppendCommand(request, c...)
+				for _, command := range pipeline {
+					names = append(names, command[0])
+					request = harness.AppendCommand(request, command...)
 				}
-				pipeline = nil
 				trips <- strings.Join(names, " ")
 				server.Write(request)
 				return true

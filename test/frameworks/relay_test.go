@@ -48,20 +48,26 @@ func passOn(client *net.TCPConn, dial func() (net.Conn, error), edit func([]stri
 		io.Copy(server, client)
 		return
 	}
-	readCommands(client, func(command []string) bool {
-		command = edit(command)
-		if command == nil {
-			client.SetLinger(0)
-			return false
+	readPipelines(client, func(pipeline [][]string) bool {
+		var request []byte
+		defer func() { server.Write(request) }() // After an error, the copy above closes the client.
+		for _, command := range pipeline {
+			command = edit(command)
+			if command == nil {
+				client.SetLinger(0)
+				client.Close()
+				return false
+			}
+			request = harness.AppendCommand(request, command...)
 		}
-		server.Write(harness.AppendCommand(nil, command...)) // After an error, the copy above closes the client.
 		return true
 	})
 }
 
-// readCommands calls handle with each command of a client, until the connection ends or handle returns false.
-func readCommands(client net.Conn, handle func(command []string) bool) {
+// readPipelines calls handle with the commands that a client has sent together, until the connection ends or handle returns false.
+func readPipelines(client net.Conn, handle func(pipeline [][]string) bool) {
 	requests := harness.NewConn(client)
+	var pipeline [][]string
 	for {
 		request, err := requests.Receive()
 		if err != nil {
@@ -71,8 +77,25 @@ func readCommands(client net.Conn, handle func(command []string) bool) {
 		for _, argument := range request.([]any) {
 			command = append(command, argument.(string))
 		}
-		if !handle(command) {
+		pipeline = append(pipeline, command)
+		if requests.Buffered() > 0 {
+			continue
+		}
+		if !handle(pipeline) {
 			return
 		}
+		pipeline = nil
 	}
+}
+
+// readCommands is readPipelines for one command at a time.
+func readCommands(client net.Conn, handle func(command []string) bool) {
+	readPipelines(client, func(pipeline [][]string) bool {
+		for _, command := range pipeline {
+			if !handle(command) {
+				return false
+			}
+		}
+		return true
+	})
 }

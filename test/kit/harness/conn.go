@@ -17,6 +17,9 @@ type Conn struct {
 	out []byte
 }
 
+// Buffered returns how many bytes have been read from the socket, but not yet received.
+func (c *Conn) Buffered() int { return c.in.Buffered() }
+
 // Error is an error reply.
 type Error string
 
