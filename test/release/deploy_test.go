@@ -140,7 +140,7 @@ func (s site) testDrill(steps []step) {
 		out, err = s.try(steps[0])
 		verdict <- err
 	}()
-	s.on["app1"].await("redis-cli --scan", "holdfast:drill:")
+	s.on["app1"].await("redis-cli --scan | sed /:probe/d", "holdfast:drill:") // it writes the probe before it looks for the leader
 	s.follow(forHost(leader, steps[1]))
 	noError(s.t, <-verdict)
 	s.t.Log(out)
