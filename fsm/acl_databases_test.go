@@ -39,7 +39,7 @@ func TestSessionsKeepToDatabases(t *testing.T) {
 	m.logIn(1, "s", 2, "ada")
 	for _, step := range [][2]string{
 		{"SESSION|COUNT|ada", ":2"},
-		{"SESSION|COUNT|ada|DB|0", ":0"},
+		{"SESSION|COUNT|ada|DB|0", "-NOPERM"},
 		{"SESSION|REVOKE|USER|ada|BLOCK|1m", "-NOPERM BLOCK needs a DB"},
 		{"SESSION|REVOKE|USER|ada|BLOCK|1m|DB|0", "-NOPERM"},
 		{"SESSION|REVOKE|USER|ada|BLOCK|1m|DB|1", ":2"},

@@ -53,7 +53,7 @@ func (m *Machine) RepeatRevokes(other Revokes) (ended int) {
 		}
 		for _, s := range tx.revokedBy(e) {
 			if s.Began <= e.At && other.undone[s.Handle] < e.At {
-				m.endSession(s.db, s.rule, s.Record, s.slot, ending{endings.Revoke, Millis(e.At), "session|revoke", e.By})
+				m.endSession(s.db, s.rule, s.Record, s.slot, ending{endings.Revoke, Millis(e.At), e.Command, e.By})
 				ended++
 			}
 		}

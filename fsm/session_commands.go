@@ -162,13 +162,15 @@ func (tx *Tx) parseSessionFilter(args [][]byte, allowed ...string) (f sessionFil
 }
 
 // answerable returns an error if a query with this filter could silently miss sessions, because there is no matching
-// policy or existing keys are still being indexed.
+// policy, the client may see none of its keys, or existing keys are still being indexed.
 func (tx *Tx) answerable(f *sessionFilter) error {
 	switch rules := tx.m.sessionRules(); {
 	case rules.Empty():
 		return errNoSessionPolicy
 	case f.prefix != nil && !rules.Has(*f.prefix):
 		return errSessionPrefix
+	case tx.since(VersionExactHistory) && hidesAllSessions(tx.user, f, rules.All()):
+		return errSessionsHidden
 	}
 	if db := tx.incompleteIndex(f); db >= 0 {
 		return NewError("TRYAGAIN", fmt.Sprintf("existing sessions are being indexed (database %d: %d%%); the command did not run",
@@ -252,7 +254,8 @@ func (b *Builder) sessionTimes(m *Machine, s liveSession, exists bool) {
 		idleEnd = max(deadline, s.rule.IdleEnd(seen))
 	}
 	b.namedInt("began", exists, s.Began)
-	b.namedInt("seen", exists, seen)
+	isUnused := s.Adopted && seen <= s.Began && m.since(VersionExactHistory) // no use was recorded since the policy found it
+	b.namedInt("seen", exists && !isUnused, seen)
 	b.namedInt("expires", deadline != 0, deadline)
 	b.namedInt("lifetime-end", exists && s.rule.Lifetime != 0, s.Began+s.rule.Lifetime)
 	b.namedInt("idle-end", exists && s.rule.Idle != 0, idleEnd)

@@ -21,18 +21,20 @@ type descent struct {
 	mark          foundMark // the mark in the written value
 	hasStoredMark bool      // the key's value had that mark before the write, so the write may stem from it
 
-	origins   []session.User
-	continues bool // the write gives a session a new id
-	isRevoked bool // the write descends from a session that the store has ended
+	origins     []session.User
+	continues   bool     // the write gives a session a new id
+	predecessor ancestor // that session, if continues is set
+	isRevoked   bool     // the write descends from a session that the store has ended
 }
 
 // ancestor is a session from which a written value may stem.
 type ancestor struct {
 	user    session.User
-	began   int64  // the login, or 0 if it is unknown
-	adopted bool   // as in session.Record
-	isLive  bool   // its key still exists, and is not the written one
-	endedAt uint64 // if the store has ended it, the fencing token of that; otherwise 0
+	handle  session.Handle // of its key, if a mark leads there
+	began   int64          // the login, or 0 if it is unknown
+	adopted bool           // as in session.Record
+	isLive  bool           // its key still exists, and is not the written one
+	endedAt uint64         // if the store has ended it, the fencing token of that; otherwise 0
 }
 
 // traceDescent fills k.descent for a write, and passes the time of the login on to a session's new id. source is the key
@@ -67,6 +69,7 @@ func (tx *Tx) traceLogin(k *sessionKey, use keyUse) {
 	if k.continues {
 		k.next.Began, k.next.Adopted = min(ancestors[self].began, k.next.Began), ancestors[self].adopted
 		k.next.Set(session.Continued, ancestors[self].isLive)
+		k.predecessor = ancestors[self]
 	}
 	isAfterLogout := k.mark.Mark == session.LoggedOut || k.mark.Mark == 0 && tx.m.isFenced(k)
 	trustsNames := !isAfterLogout && !k.continues && !(isSave && k.hasStoredMark)
@@ -97,7 +100,7 @@ func (tx *Tx) markedAncestors(k *sessionKey) (all []ancestor) {
 		if int(f.DB) != k.db || f.Until <= m.fenceClock() || mark.Token() >= f.Since {
 			continue
 		}
-		a := ancestor{user: f.User, began: f.Began}
+		a := ancestor{user: f.User, handle: f.Handle, began: f.Began}
 		if f.Final && !f.Dormant {
 			a.endedAt = f.Since
 		}
@@ -111,7 +114,7 @@ func (tx *Tx) markedAncestors(k *sessionKey) (all []ancestor) {
 		if r.ID == k.id || r.User == session.Nobody {
 			continue
 		}
-		a := ancestor{user: r.User, began: r.Began, adopted: r.Adopted, isLive: true}
+		a := ancestor{user: r.User, handle: r.Handle, began: r.Began, adopted: r.Adopted, isLive: true}
 		if _, _, isRevoked := d.revokedRecord(r); isRevoked {
 			a.endedAt = math.MaxUint64 // its fence is yet to be set
 		}

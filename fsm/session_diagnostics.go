@@ -169,6 +169,7 @@ func sessionExplainCommand(tx *Tx, args [][]byte) (Reply, error) {
 			s.Began = int64(tx.now)
 		}
 		s.Classify(s.rule, found, int64(tx.now))
+		s.Adopted = s.Adopted || !indexed
 		state, reason = explainUser(s, found)
 		user = string(found.User)
 	}
@@ -177,20 +178,23 @@ func sessionExplainCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if hasHistory {
 		pairs += 2
 	}
-	b.Map(pairs)
+	isSession := state != "other" && state != "missing"
+	predates := isSession && s.Adopted && tx.since(VersionExactHistory)
+	b.mapWithCaveat(pairs, predates)
 	b.namedText("handle", true, id.Handle.String())
 	b.BulkString("policies")
 	b.Append(m.policiesOf(key).reply())
 	b.namedText("state", true, state)
 	b.namedText("user", user != "", user)
 	b.namedText("reason", reason != "", reason)
-	b.sessionTimes(m, s, state != "other" && state != "missing")
+	b.sessionTimes(m, s, isSession)
 	b.namedText("limited-by", s.Limit != session.NoLimit, [...]string{"", "lifetime", "idle", "probation"}[s.Limit])
 	b.BulkString("fences")
 	b.fences(tx, s.rule, id)
 	if hasHistory {
 		b.keyHistory(tx, s.rule, id.Handle)
 	}
+	b.predatesPolicy(predates)
 	return b.Reply(), nil
 }
 

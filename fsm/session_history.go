@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
@@ -18,7 +19,7 @@ const (
 )
 
 const (
-	historyShare    = 50        // the history takes at most this fraction of maxmemory, and does not count against it
+	historyShare    = 50        // single and mass endings each take at most this fraction of maxmemory, outside of it
 	minHistoryBytes = 64 << 10  // a mistyped maxmemory must not erase the record of the evictions that it causes
 	maxHistoryBytes = 256 << 20 // bounds the time of a lookup
 	bulkWork        = 2000      // instructions for each rule at a flush or SWAPDB; bounds what a loop of them adds within one entry
@@ -70,13 +71,6 @@ func (tx *Tx) ending(cause endings.Cause) ending {
 	return why
 }
 
-// NamesAuthor reports whether a request with this command should have a Request.Author, because the command can end
-// sessions that are not the client's own.
-func (c *Command) NamesAuthor() bool {
-	mayEndOthers := c.Flags&Dangerous != 0 || c.Container == "SESSION" || c.Group == "scripting" || c.Name == "DEL" || c.Name == "UNLINK"
-	return mayEndOthers && c.Flags&ReadOnly == 0
-}
-
 // authorOf returns the name of the ACL user that has sent a request, shortened for the history, or "" if it is unknown.
 func authorOf(r *Request) string {
 	name := cmp.Or(r.Author, r.User)
@@ -118,58 +112,22 @@ func (m *Machine) record(e endings.Entry) {
 	if e.Cause < endings.Counted {
 		m.tally(&m.sessions.totals.ByCause[e.Cause])
 	}
-	if m.keepsHistory() {
+	switch {
+	case !m.keepsHistory():
+	case m.since(VersionExactHistory):
 		m.sessions.endings.Add(e, m.fenceClock(), m.rollback.add)
+	default:
+		m.sessions.endings.AddV8(e, m.fenceClock(), m.rollback.add)
 	}
 }
 
-// recordDeletion records that the current command has deleted the key of a user's session. That is a logout, unless the
-// session continues under another key.
-func (tx *Tx) recordDeletion(k *sessionKey) {
-	m, e := tx.m, tx.ending(endings.Logout).entry(k.db, k.rule, k.old)
-	if to := m.sessions.destinationOf(k); to != nil {
-		e.Cause = endings.NewID
-		if to.db != k.db {
-			e.Cause = endings.Moved
-		}
-		m.record(e)
-		return
+// recordBulk adds the end of all sessions of a database to the history: see endings.Log.AddBulk.
+func (m *Machine) recordBulk(e endings.Entry, rules []*session.Rule, members session.Members) {
+	if m.since(VersionExactHistory) {
+		m.sessions.endings.AddBulk(e, rules, members, m.fenceClock(), m.rollback.add)
+	} else {
+		m.sessions.endings.AddBulkV8(e, rules, members, m.fenceClock(), m.rollback.add)
 	}
-	m.tally(&m.sessions.totals.Endings)
-	if !m.since(VersionSessionHistory) || !m.sessions.deletions.Hold(e, m.fenceClock(), m.rollback.add) {
-		m.record(e)
-		return
-	}
-	if newer, ok := m.justLoggedIn(k); ok {
-		m.sessions.deletions.SawLogin(newer.User, newer.Handle, e.DB, e.App, m.rollback.add)
-	}
-}
-
-// destinationOf returns the key to which the current command has moved the session in source with its user, or nil.
-func (t *sessionTools) destinationOf(source *sessionKey) *sessionKey {
-	for i := 0; source.carried && i < len(t.keys); i++ {
-		if k := &t.keys[i]; k.carried && !k.source && k.next.User == source.old.User {
-			return k
-		}
-	}
-	return nil
-}
-
-// justLoggedIn returns a session that may be the successor of the deleted one in k: it has the same user and rule, and
-// continues its login, or has a later one at most endings.Window ago. It examines only a few sessions, because a user may have millions.
-func (m *Machine) justLoggedIn(k *sessionKey) (session.Record, bool) {
-	left := 32
-	for at, r := range m.dbs[k.db].sessions.Walk(k.old.User, session.Position{Group: k.old.Group}) {
-		if at.Group != k.old.Group || left == 0 {
-			break
-		}
-		isLater := !r.Adopted && r.Began > k.old.Began && r.Began >= int64(m.clock)-endings.Window
-		if isLater || r.Has(session.Continued) && r.Began == k.old.Began && r.ID != k.id {
-			return r, true
-		}
-		left--
-	}
-	return session.Record{}, false
 }
 
 // recordDrop records a write that a fence or a user block has dropped, for the user whom it names or the fence is against.
@@ -193,7 +151,7 @@ func (tx *Tx) recordDrop(k *sessionKey) {
 // fenceRevoked, and pass its result.
 //
 // After a flush, the history takes over the database's index by user, so that no session is visited. It does without that
-// list if the list would displace more than half of the history, or has sessions that a large revoke has ended already.
+// list if the list would take more than half of its room, or has sessions that a large revoke has ended already.
 func (tx *Tx) recordDatabase(db int, cause endings.Cause, revoked int) {
 	m, index := tx.m, &tx.m.dbs[db].sessions
 	_, sessions, _, _ := index.Counts()
@@ -214,27 +172,40 @@ func (tx *Tx) recordDatabase(db int, cause endings.Cause, revoked int) {
 		members = session.Members{}
 	}
 	e := tx.ending(cause).entry(db, &noRule, session.Record{})
-	m.sessions.endings.AddBulk(e, rules, members, m.fenceClock(), m.rollback.add)
+	m.recordBulk(e, rules, members)
 }
 
-// recordRestore records that the cluster was restored to its current state, which has lost all later logins.
+// recordRestore records that the cluster was restored to its current state, which has lost all later logins and endings.
 func (m *Machine) recordRestore() {
 	if rules := m.sessionRules(); m.keepsHistory() && !rules.Empty() {
 		e := endings.Entry{At: int64(m.clock), Cause: endings.Restore}
-		m.sessions.endings.AddBulk(e, rules.All(), session.Members{}, m.fenceClock(), m.rollback.add)
+		m.recordBulk(e, rules.All(), session.Members{})
+		m.sessions.endings.Interrupt()
 	}
 }
 
 // maintainHistory records the deletions whose cause is final, and drops what the history may not keep. It must not run
 // within a command, because it cannot be rolled back.
 func (m *Machine) maintainHistory() {
-	s := &m.sessions
-	if !m.keepsHistory() || s.endings.IsEmpty() && m.sessionRules().Empty() {
+	s, rules := &m.sessions, m.sessionRules()
+	finalUpTo := m.fenceClock()
+	if !m.keepsHistory() && s.endings.Since() != 0 && m.since(VersionExactHistory) {
+		finalUpTo = math.MaxInt64 // the history has just been turned off, which erases the held deletions too
+	}
+	if !m.keepsHistory() || s.endings.IsEmpty() && rules.Empty() {
 		s.endings = endings.Log{}
 	} else {
 		s.endings.Trim(m.historyLimits, int64(m.clock), m.fenceClock())
+		if m.since(VersionExactHistory) && !rules.Empty() && !m.missesSessions() {
+			s.endings.Cover(rules, m.fenceClock())
+		}
 	}
-	s.deletions.Release(m.fenceClock(), m.record)
+	s.deletions.Release(finalUpTo, m.record)
+}
+
+// missesSessions reports whether the index of some database can miss sessions, whose expiry or flush would go unrecorded.
+func (m *Machine) missesSessions() bool {
+	return slices.ContainsFunc(m.dbs, func(d *database) bool { return d.sessions.Pass.Incomplete })
 }
 
 // nextHistoryDeadline returns when, on the log's clock, maintainHistory next has work to do, or 0. An idle cluster needs

@@ -88,7 +88,7 @@ func (h *historyModel) listLive() map[login]liveLogin {
 }
 
 // entriesSince returns the endings from a time on, among each user's latest. It does not tell a change of id from a
-// logout, because a later login can still turn one into the other: see TestChangeOfID.
+// logout: see TestChangeOfID.
 func (h *historyModel) entriesSince(since fsm.Millis, limit int) (entries []string) {
 	for _, user := range modelUsers {
 		for _, item := range fieldsOf(h.read(0, "SESSION", "HISTORY", user, "LIMIT", fmt.Sprint(limit)))["ended"].Items {

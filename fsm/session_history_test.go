@@ -21,13 +21,14 @@ func withHistory(lines string) *versioned {
 	return m
 }
 
-var entryPattern = regexp.MustCompile(`cause \$\d+ (\S+) \$6 handle \$(-1|16).*? by \$(?:-1|\d+ (\S+))`)
+var entryPattern = regexp.MustCompile(`cause \$\d+ (\S+) \$6 handle \$(-1|16).*? by \$(?:-1|\d+ (\S+))(?: \$5 guess \$\d+ (\S+))?`)
 
-// causesIn returns the causes in a reply, newest first. "?" follows one without a handle, and "@" its ACL user.
+// causesIn returns the causes in a reply, newest first. "?" follows one without a handle, "~" its guess, and "@" its ACL user.
 func causesIn(reply string) string {
 	var all []string
 	for _, match := range entryPattern.FindAllStringSubmatch(strings.ReplaceAll(reply, "\r\n", " "), -1) {
 		cause := match[1] + map[string]string{"-1": "?"}[match[2]]
+		cause = strings.TrimSuffix(cause+"~"+match[4], "~")
 		all = append(all, strings.TrimSuffix(cause+"@"+match[3], "@"))
 	}
 	return strings.Join(all, " ")
@@ -72,9 +73,9 @@ func (m *versioned) countsByCause() string {
 func TestChangeOfID(t *testing.T) {
 	for name, c := range map[string]struct{ first, then, want string }{
 		"RENAME":                            {"RENAME|s:old|s:new", "", "new-id"},
-		"the old key is deleted first":      {"DEL|s:old", "SET|s:new|ann", "new-id"},
-		"the new key is written first":      {"SET|s:new|ann", "DEL|s:old", "new-id"},
-		"the new key begins anonymous":      {"DEL|s:old;SET|s:new|", "SET|s:new|ann", "new-id"},
+		"the old key is deleted first":      {"DEL|s:old", "SET|s:new|ann", "logout~new-id"},
+		"the new key is written first":      {"SET|s:new|ann", "DEL|s:old", "logout~new-id"},
+		"the new key begins anonymous":      {"DEL|s:old;SET|s:new|", "SET|s:new|ann", "logout~new-id"},
 		"MOVE":                              {"MOVE|s:old|1", "", "moved"},
 		"RENAME out of the policy":          {"RENAME|s:old|kept", "", "logout"},
 		"another user logs in":              {"DEL|s:old", "SET|s:new|bob", "logout"},
@@ -82,8 +83,8 @@ func TestChangeOfID(t *testing.T) {
 		"a logout that keeps the key":       {"SET|s:old|", "SET|s:new|ann", "logout"},
 		"the newer session logs out":        {"SET|s:new|ann", "DEL|s:new", "logout"},
 		"a revoke, and a login":             {"SESSION|REVOKE|USER|ann", "SET|s:new|ann", "revoke revoke"},
-		"a login that ends the other two":   {"DEL|s:old|s:phone", "SET|s:new|ann", "new-id logout"},
-		"two changes":                       {"SET|s:new|ann;DEL|s:old", "SET|s:third|ann;DEL|s:new", "new-id new-id"},
+		"a login that ends the other two":   {"DEL|s:old|s:phone", "SET|s:new|ann", "logout~new-id logout"},
+		"two changes":                       {"SET|s:new|ann;DEL|s:old", "SET|s:third|ann;DEL|s:new", "logout~new-id logout~new-id"},
 		"a rolled back login explains none": {"DEL|s:old", "CONFIG|SET|script-max-instructions|100000;EVAL|redis.call('set','s:new','ann') while 1 do end|0", "logout"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -116,10 +117,10 @@ func TestEndingsAreCounted(t *testing.T) {
 		m := withHistory("CONFIG|SET|session-history-seconds|" + seconds)
 		m.logInUsers(0, 10)
 		m.sleep(5000)
-		m.do("DEL|s:0|s:1|s:2;SET|s:new|user2;SET|s:0|user0;SESSION|REVOKE|USER|user3;PEXPIRE|s:4|1;SET|s:5|user6")
+		m.do("DEL|s:0|s:1|s:2;RENAME|s:7|s:moved;SET|s:new|user2;SET|s:0|user0;SESSION|REVOKE|USER|user3;PEXPIRE|s:4|1;SET|s:5|user6")
 		m.sleep(5000)
 		m.do("FLUSHALL")
-		if got, want := m.countsByCause(), "[flush:6 logout:2 new-id:1 replaced:1 revoke:1 ttl:1]"; got != want {
+		if got, want := m.countsByCause(), "[flush:6 logout:3 new-id:1 replaced:1 revoke:1 ttl:1]"; got != want {
 			t.Errorf("with %s s: got %s, want %s", seconds, got, want)
 		}
 	}
@@ -246,7 +247,6 @@ func TestHistoryTakesNoRoomFromKeys(t *testing.T) {
 	for _, policy := range []string{"noeviction", "allkeys-lru"} {
 		limit := fmt.Sprintf("POLICY|SET|s:|FENCE|off;CONFIG|SET|maxmemory|%d|maxmemory-policy|%s", maxMemory, policy)
 		with, without := withHistory(limit+"|session-history-seconds|99999"), withHistory(limit+"|session-history-seconds|0")
-		begin := with.now
 		for i := range 12_000 {
 			line := fmt.Sprintf("SET|s:%d%s|user%[1]d|PX|6000", i, strings.Repeat("x", 700))
 			with.now++
@@ -256,9 +256,73 @@ func TestHistoryTakesNoRoomFromKeys(t *testing.T) {
 			}
 		}
 		log := &with.sessions.endings
-		if log.Bytes() > maxMemory/50 || log.Bytes() < maxMemory/100 || Millis(log.Since()) <= begin {
-			t.Errorf("%s: the history has %d bytes, and begins %d ms after the first write", policy, log.Bytes(), Millis(log.Since())-begin)
+		if log.Bytes() > maxMemory/50 || log.Bytes() < maxMemory/100 {
+			t.Errorf("%s: the history has %d bytes", policy, log.Bytes())
 		}
+	}
+}
+
+// Turning the history off erases the latest logouts too, whose cause is not final yet.
+func TestHistoryIsErasedAtOnce(t *testing.T) {
+	m := withHistory("SET|s:1|ann;DEL|s:1;CONFIG|SET|session-history-seconds|0;CONFIG|SET|session-history-seconds|60")
+	m.wantCauses(t, "SESSION|HISTORY|ann", "")
+}
+
+// A wave of evictions that the history has no room for keeps its cause for every user, and leaves the earlier entries.
+func TestMassEvictionInHistory(t *testing.T) {
+	m := withHistory("CONFIG|SET|maxmemory-policy|allkeys-lru;SET|s:1|ann;SESSION|REVOKE|USER|ann")
+	m.logInUsers(0, 20_000)
+	m.do("CONFIG|SET|maxmemory|100")
+	m.sleep(5000)
+	for i := 0; i < 20_000; i += 97 {
+		got := causesIn(m.do(fmt.Sprint("SESSION|HISTORY|user", i)))
+		if got != "eviction?" && got != "eviction eviction?" {
+			t.Fatalf("user %d has %q", i, got)
+		}
+	}
+	m.wantCauses(t, "SESSION|HISTORY|ann", "revoke eviction?")
+}
+
+// No import revives a session of a REVOKEALL that had more endings than the history has room for.
+func TestImportAfterMassRevoke(t *testing.T) {
+	m := withHistory("CONFIG|SET|maxmemory|4000000")
+	m.logInUsers(0, 4900)
+	m.do("SESSION|REVOKEALL")
+	m.sleep(3600_000)
+	for i := 0; i < 4900; i += 97 {
+		got := m.do(fmt.Sprintf("SESSION|RESTORE|s:%d|0|user%[1]d|", i))
+		if got != "+ENDED" {
+			t.Fatalf("session %d: %s", i, got)
+		}
+	}
+}
+
+// The history does not claim the time in which the index could miss sessions, whose expiry nobody records.
+func TestHistoryBeginsWhenAllIsIndexed(t *testing.T) {
+	m := withHistory("EVAL|for i=1,20000 do redis.call('set','t:'..i,'user'..i,'px',20) end|0;POLICY|SET|t:|USER|@text")
+	expired := m.now + 20
+	m.sleep(5000)
+	var since Millis
+	fmt.Sscanf(m.do("SESSION|HISTORY|user1|PREFIX|t:"), "%%4 $5 since :%d", &since)
+	if since < expired || since > expired+1000 {
+		t.Errorf("the history claims to be complete from %d ms after the expiries", since-expired)
+	}
+}
+
+// An import is no login, so the store neither counts it as one nor shows its time as the session's beginning.
+func TestImportedLoginIsUnknown(t *testing.T) {
+	m := withHistory("SET|holdfast-import:1|ann;RENAME|holdfast-import:1|s:1")
+	imported := m.now
+	m.sleep(5000)
+	for _, line := range []string{"SESSION|LIST|ann", "SESSION|EXPLAIN|s:1"} {
+		got := m.do(line)
+		if !strings.Contains(got, "predates-policy") || !strings.Contains(got, "seen $-1") {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+	got := m.do(fmt.Sprint("SESSION|REVOKE|USER|ann|BEFORE|", imported-1000))
+	if got != ":1" || m.Counts().Sessions.Logins != 0 {
+		t.Errorf("a revoke of the logins before the import gives %s, after %d logins", got, m.Counts().Sessions.Logins)
 	}
 }
 
@@ -324,6 +388,12 @@ func TestRestoreInHistory(t *testing.T) {
 		replies, _ := restored.Read(m.now, 1, requestOf("SESSION|HISTORY|ann").Calls)
 		if got := causesIn(string(replies[0])); got != want {
 			t.Errorf("with sessions %v: got %q, want %q", withSessions, got, want)
+		}
+		later := &versioned{restored, m.v, m.now + 3600_000}
+		later.reapEntry()
+		replies, _ = later.Read(later.now, 1, requestOf("SESSION|HISTORY|ann").Calls)
+		if !strings.Contains(string(replies[0]), fmt.Sprint("since\r\n:", later.now)) {
+			t.Errorf("the history claims the hour that the restore has lost: %s", replies[0])
 		}
 	}
 }

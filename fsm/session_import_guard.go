@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"holdfast/fsm/internal/endings"
@@ -21,6 +22,7 @@ func (tx *Tx) recordOrder(f *sessionFilter, args [][]byte) {
 		return
 	}
 	e := endings.Entry{At: int64(tx.now), Cause: endings.UserOrder, User: f.user[0], Began: f.before}
+	e.Command, e.By = tx.command.FullName(), tx.author
 	if e.Began != 0 {
 		e.Began += 999 // the history keeps whole seconds, and must not spare more than the revoke
 	}
@@ -101,7 +103,9 @@ const (
 type sessionPast struct {
 	last   endings.Entry   // its latest ending, or the undoing of that; the time is 0 if there is none
 	orders []endings.Entry // the revokes that select it, if it existed
-	losses []int64         // the times of the flushes and restores that may have taken it
+	losses []int64         // the times of the flushes, restores and mass evictions that may have taken it
+
+	massEnding int64 // when the first mass ending began that may have ended it on purpose, or 0
 }
 
 func (tx *Tx) pastOf(s importedSession) (past sessionPast) {
@@ -111,6 +115,8 @@ func (tx *Tx) pastOf(s importedSession) (past sessionPast) {
 		tx.charge(visitWork)
 		isOwn := e.Handle == r.Handle && int(e.DB) == s.db && (r.User == session.Nobody || e.User == r.User[0])
 		switch {
+		case e.Until != 0:
+			past.noteTrace(&e)
 		case e.Unlisted:
 			past.losses = append(past.losses, e.At)
 		case e.Cause.IsOrder():
@@ -119,7 +125,7 @@ func (tx *Tx) pastOf(s importedSession) (past sessionPast) {
 			if isOfUser && (mayBeLoggedIn || e.Cause == endings.KeyOrder) && covers(&e, s.db, s.rule, &r) {
 				past.orders = append(past.orders, e)
 			}
-		case e.Cause == endings.Dropped, e.Cause == endings.Blocked, !isOwn:
+		case e.Cause == endings.Dropped, e.Cause == endings.Blocked, e.Cause == endings.Continued, !isOwn:
 		case e.At > past.last.At, e.At == past.last.At && e.Cause.IsDeliberate():
 			past.last = e
 		}
@@ -131,6 +137,16 @@ func (tx *Tx) pastOf(s importedSession) (past sessionPast) {
 	return past
 }
 
+// noteTrace takes in the trace of a mass ending, which may have included the session.
+func (past *sessionPast) noteTrace(e *endings.Entry) {
+	switch {
+	case e.Cause.IsDeliberate():
+		past.massEnding = min(cmp.Or(past.massEnding, e.At), e.At)
+	case e.Cause == endings.Eviction, e.Cause == endings.Flush, e.Cause == endings.Restore:
+		past.losses = append(past.losses, e.At, e.Until)
+	}
+}
+
 // isRevokedBy reports whether a session existed when an order was given, and has not been seen alive since.
 func (past *sessionPast) isRevokedBy(order *endings.Entry, began int64) bool {
 	if order.At < max(past.last.At, began) {
@@ -138,7 +154,8 @@ func (past *sessionPast) isRevokedBy(order *endings.Entry, began int64) bool {
 	}
 	wasLost := past.last.At != 0 || slices.ContainsFunc(past.losses, func(at int64) bool { return at <= order.At })
 	if order.Cause == endings.UserOrder && order.User == 0 {
-		return wasLost // a REVOKEALL in a cluster that was tried out must not keep out the first import
+		mayHaveEnded := past.massEnding != 0 && past.massEnding <= order.At
+		return wasLost || mayHaveEnded // a REVOKEALL in a cluster that was tried out must not keep out the first import
 	}
 	mayBeLater := began == 0 && slices.ContainsFunc(past.losses, func(at int64) bool { return at > order.At })
 	return wasLost || !mayBeLater

@@ -90,11 +90,16 @@ func (b *Builder) sessions(tx *Tx, found []liveSession, limit int64) {
 		b.namedText("prefix", true, s.rule.App)
 		b.namedInt("db", true, int64(s.db))
 		b.sessionTimes(tx.m, s, true)
-		if predates {
-			b.BulkString("predates-policy")
-			b.Bool(true)
-		}
+		b.predatesPolicy(predates)
 		tx.checkReply(b)
+	}
+}
+
+// predatesPolicy adds the map pair which says that a session's login was not observed. It does nothing if its argument is false.
+func (b *Builder) predatesPolicy(applies bool) {
+	if applies {
+		b.BulkString("predates-policy")
+		b.Bool(true)
 	}
 }
 

@@ -133,6 +133,7 @@ func (tx *Tx) prepareRevoke(j *sessionJob, f *sessionFilter) (err error) {
 	if err := tx.answerable(f); err != nil {
 		return err
 	}
+	tx.author = j.author
 	tx.command, err = tx.m.lookupCommand(j.args)
 	if err != nil {
 		return err

@@ -121,8 +121,8 @@ const sessionsAux = "holdfast-sessions:"
 
 // sessionsPart is the element of the package-level table named parts that snapshots and restores sessionState and the
 // session indexes. Its AUX fields have the suffixes "tick", "mark" (the last fencing token), "history", "eviction",
-// "habits", "fences", "blocks", "revocations", "endings", "deletions", and the number of each database that has an index. Fences,
-// blocks, revocations, endings and indexes are written in pieces, so their fields can repeat.
+// "habits", "fences", "blocks", "revocations", "endings", "deletions", "successions", and the number of each database that has an
+// index. Fences, blocks, revocations, endings and indexes are written in pieces, so their fields can repeat.
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
@@ -136,6 +136,7 @@ var sessionsPart = part{
 		blocks := s.sessions.blocks.Freeze()
 		ended := s.sessions.endings.Frozen()
 		deletions := s.sessions.deletions.Encode()
+		successions := s.sessions.deletions.EncodeSuccessions()
 		indexes := make([]func(func([]byte)), len(s.dbs))
 		running := false
 		for db, d := range s.dbs {
@@ -165,6 +166,9 @@ var sessionsPart = part{
 			if deletions != nil {
 				write("deletions", string(deletions))
 			}
+			if successions != nil {
+				write("successions", string(successions))
+			}
 			for db, index := range indexes {
 				index(func(piece []byte) { write(strconv.Itoa(db), string(piece)) })
 			}
@@ -192,6 +196,8 @@ var sessionsPart = part{
 			return r.sessions.endings.Decode(data)
 		case "deletions":
 			return r.sessions.deletions.Decode(data)
+		case "successions":
+			return r.sessions.deletions.DecodeSuccessions(data)
 		case "blocks":
 			return r.sessions.blocks.Decode(data)
 		case "fences":

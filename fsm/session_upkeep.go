@@ -44,6 +44,7 @@ func (tx *Tx) setPolicies(changed policies) {
 	rules := m.compileRules(changed)
 	m.startPass(!rules.SameSources(m.sessionRules()))
 	m.sessions.history.Follow(m.sessionRules(), rules, m.rollback.add)
+	m.sessions.endings.Follow(m.sessionRules(), rules, m.rollback.add)
 	m.sessions.rules.set(&m.rollback, rules)
 	m.sessions.on = true
 	if rules.Empty() {

@@ -30,6 +30,7 @@ type sessionKey struct {
 	found     scan.Result // result of scanning the new value; its User is valid until the next scan
 	indexed   bool        // the key had an index record before the command, which is in old
 	carried   bool        // the index record moves between keys or is restored, which is neither a login nor a logout
+	loaded    bool        // the value has brought a login from elsewhere, at a time that nobody here has seen
 
 	descent
 }
@@ -189,6 +190,9 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 		k.found = findUser(&tx.m.sessions.scanner, k.rule, &k.now)
 		tx.charge(k.found.Work / scanShare)
 		tx.m.updateRecord(&k.next, k.rule, k.found, now)
+		isNewUser := k.next.User != session.Nobody && k.next.User != k.old.User && !k.carried
+		k.loaded = isNewUser && use&(loadsKey|importsKey) != 0 && tx.since(VersionExactHistory)
+		k.next.Adopted = k.next.Adopted || k.loaded
 	}
 	if use&changesKey != 0 && tx.since(VersionDescent) {
 		k.keepUser(&tx.m.sessions.user)
@@ -294,7 +298,7 @@ func (tx *Tx) followValue(k *sessionKey, use keyUse) bool {
 func (tx *Tx) userChanged(k *sessionKey) bool {
 	m, logsIn := tx.m, k.next.User != session.Nobody
 	if k.old.User != session.Nobody {
-		why := tx.ending(endings.Logout)
+		why := tx.ending(m.causeOfLogout(k))
 		if logsIn {
 			why.cause = endings.Replaced
 		}
@@ -312,9 +316,9 @@ func (tx *Tx) userChanged(k *sessionKey) bool {
 	if logsIn {
 		m.admitLogin(k)
 		m.scheduleCap(m.dbs[k.db], k.rule, k.next.User)
-		if !k.carried {
+		if !k.carried && !k.loaded {
 			m.tally(&m.sessions.totals.Logins)
-			m.sessions.deletions.SawLogin(k.next.User, k.id.Handle, uint8(k.db), k.rule.App, m.rollback.add)
+			tx.recordLogin(k)
 		}
 	}
 	return true

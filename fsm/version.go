@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"holdfast/fsm/internal/endings"
 )
 
 // Version is a cluster version: a set of commands, limits and formats. Every entry names the version that it was
@@ -116,6 +118,9 @@ func (m *Machine) raiseVersion(v Version) {
 	}
 	beginsTracking := v >= VersionUnread && !m.since(VersionUnread) && m.sessionRules().EvictsAnonymous()
 	beginsDescent := v >= VersionDescent && !m.since(VersionDescent)
+	if v >= VersionExactHistory && !m.since(VersionExactHistory) {
+		endings.MigrateV8(&m.sessions.endings, &m.sessions.deletions)
+	}
 	if v > m.version {
 		m.version = v
 		m.resize(m.wantedDatabases())

@@ -181,6 +181,10 @@ const (
 	honestIdleTime      = Version9 // OBJECT IDLETIME fails if the maxmemory-policy records no access times, instead of returning 0
 	VersionUserReads    = Version9 // a follower can forward a read with Call.User, so scripts, SORT and KEYS of restricted users need no entry
 
+	// From VersionExactHistory on, a mass ending displaces no other entry of the history, which knows from when it covers each rule, and
+	// has the cause new-id only as a fact. An imported session's login is unknown. SESSION refuses a user who may see no session.
+	VersionExactHistory = Version9
+
 	valkeyNames  = Version9 // scripts and functions have the table "server", and Valkey's constants: see serverLibrary
 	confinedKeys = Version9 // ConfiningRule grants KEYS too
 )

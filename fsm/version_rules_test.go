@@ -359,6 +359,13 @@ func casesOfVersion9() []ruleCase {
 		}, "-ERR The user executing the script", "+blog:1."},
 		{"honestIdleTime", replyTo("SET|k|v;OBJECT|IDLETIME|k"), ":0", "-ERR An LRU maxmemory policy is not selected"},
 		{"guardedImports", replyTo("POLICY|SET|s:|USER|@text;SET|s:1|ann;DEL|s:1;SET|holdfast-import:1|ann;RENAME|holdfast-import:1|s:1;EXISTS|s:1"), ":1", ":0"},
+		{"VersionExactHistory", func(m *versioned) string {
+			return causesIn(m.do("POLICY|SET|s:|USER|@text;SET|s:1|ann;DEL|s:1;SET|s:2|ann;SESSION|HISTORY|ann"))
+		}, "new-id", "logout~new-id"},
+		{"VersionExactHistory", func(m *versioned) string {
+			m.do("POLICY|SET|s:|USER|@text;SET|s:1|ann;ACL|SETUSER|shop|on|~cart:*|+@all")
+			return m.doAs("shop", "SESSION|REVOKE|USER|ann")
+		}, ":0", "-NOPERM"},
 		{"guardedImports", admits(requestOf("SESSION|RESTORE|s:1|0|v||UNDO|1|2|3")), "false", "true"},
 		{"VersionDescent", replyTo(`POLICY|SET|s:|USER|@json.u;SET|s:1|{"u":1};SET|s:1|{"u":2,"by":1};SESSION|REVOKE|USER|1`), ":0", ":1"},
 		{"VersionDescent", replyTo("POLICY|SET|s:|MARK|@php.data"), "-ERR MARK: the value is none of", "+OK"},

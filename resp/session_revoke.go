@@ -27,11 +27,12 @@ func sessionRevokeAll(c *conn, args [][]byte) (fsm.Reply, error) {
 	return awaitJob(c.ctx, args, reply, func(poll [][]byte) (fsm.Reply, error) { return changeCluster(c, poll) }), nil
 }
 
-// authorOf returns the fsm.Request.Author for a request of the given commands, or "" if it needs none. An agent leaves
+// authorOf returns the fsm.Request.Author for a request of the given commands, or "" if they only read. An agent leaves
 // that to its node, which does not trust it.
 func (l *login) authorOf(rows ...*row) string {
 	node, isNode := l.accounts.role.(*nodeRole)
-	if !isNode || !slices.ContainsFunc(rows, (*row).NamesAuthor) || node.clusterVersion(l.store) < fsm.VersionSessionHistory {
+	mayWrite := func(r *row) bool { return r.Flags&fsm.ReadOnly == 0 }
+	if !isNode || !slices.ContainsFunc(rows, mayWrite) || node.clusterVersion(l.store) < fsm.VersionSessionHistory {
 		return ""
 	}
 	return l.user.Name

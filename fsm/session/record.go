@@ -93,7 +93,7 @@ type Record struct {
 
 	Named      bool // User was set by SESSION SETUSER rather than found in the value
 	Unreadable bool // the value cannot be decoded, and User is the last known user
-	Adopted    bool // User was found by reindexing after a policy change, so the real login may be earlier than Began
+	Adopted    bool // User was found by reindexing or in an imported value, so the real login may be earlier than Began
 	Unread     bool // the anonymous session is known not to have been read since its creation: see Rule.TracksUnread
 
 	Traits Traits

@@ -25,8 +25,40 @@ var historyMutations = []mutation{
 		pkg: "fsm", test: "TestHistoryRespectsACL",
 	}, {
 		name: "session history: let it grow beyond its share",
-		file: "fsm/internal/endings/log.go", old: "l.bytes > limits.Bytes || ", new: "",
+		file: "fsm/internal/endings/log.go", old: "l.singles.bytes > limits.Bytes", new: "false",
+		pkg: "fsm/internal/endings", test: "TestMassEndingDisplacesNothing",
+	}, {
+		name: "session history: let mass endings grow beyond their share",
+		file: "fsm/internal/endings/waves.go", old: "excess > 0 && ", new: "false && ",
 		pkg: "fsm", test: "TestHistoryTakesNoRoomFromKeys",
+	}, {
+		name: "session history: let a mass ending displace single ones",
+		file: "fsm/internal/endings/waves.go", old: "l.census.bytes[of] >= threshold", new: "threshold < 0",
+		pkg: "fsm", test: "TestHistoryClaimsOnlyWhatIsSo",
+	}, {
+		name: "session history: drop a mass ending without a trace",
+		file: "fsm/internal/endings/waves.go", old: "l.leaveTraces(b, unixNow)", new: "",
+		pkg: "fsm", test: "TestHistoryClaimsOnlyWhatIsSo",
+	}, {
+		name: "session history: claim the time before a policy",
+		file: "fsm/session_history_commands.go", old: "since = max(since, tx.coveredSince(rules))", new: "",
+		pkg: "fsm", test: "TestHistoryClaimsOnlyWhatIsSo",
+	}, {
+		name: "session history: claim the time in which sessions were being indexed",
+		file: "fsm/session_history.go", old: " && !m.missesSessions()", new: "",
+		pkg: "fsm", test: "TestHistoryBeginsWhenAllIsIndexed",
+	}, {
+		name: "session history: hide entries without saying so",
+		file: "fsm/session_access.go", old: "return !rule.Exempt && ", new: "return rule.Exempt && ",
+		pkg: "fsm", test: "TestHistoryClaimsOnlyWhatIsSo",
+	}, {
+		name: "session history: state a guessed change of id as a fact",
+		file: "fsm/internal/endings/deletions.go", old: "d.explain(i, Logout, key, undo)", new: "d.explain(i, NewID, key, undo)",
+		pkg: "fsm", test: "TestMarkTellsNewIDFromLogout",
+	}, {
+		name: "session history: let an import revive what a large REVOKEALL has ended",
+		file: "fsm/session_import_guard.go", old: "return wasLost || mayHaveEnded", new: "return wasLost || mayHaveEnded && false",
+		pkg: "fsm", test: "TestImportAfterMassRevoke",
 	}, {
 		name: "session history: keep it for ever in an idle cluster",
 		file: "fsm/machine_reap.go", old: ", m.nextHistoryDeadline()}", new: "}",

@@ -7,7 +7,7 @@ import (
 	"holdfast/fsm/session"
 )
 
-// block is a run of consecutive entries of a Log. It never changes once the Log has closed it.
+// block is a run of consecutive entries of a queue. It never changes once the queue has closed it.
 type block struct {
 	opened int64 // when the first entry was added, on the clock that is never set back
 	latest int64 // the highest Entry.At
@@ -30,11 +30,36 @@ type row struct {
 	at     int64
 	began  uint32 // Unix seconds
 	label  uint16 // index in block.labels
-	cause  Cause  // may have the bit allDatabases
+	cause  Cause  // may have causeFlags
 	db     uint8
 }
 
-const allDatabases Cause = 0x80 // stands for Entry.AllDatabases in row.cause
+// The bits of a stored cause that stand for the fields of Entry with the same names.
+const (
+	allDatabases Cause = 0x80
+	mayBeNewID   Cause = 0x40
+
+	causeFlags = allDatabases | mayBeNewID
+)
+
+// storedCause returns the entry's cause with its causeFlags.
+func (e *Entry) storedCause() Cause {
+	stored := e.Cause
+	if e.AllDatabases {
+		stored |= allDatabases
+	}
+	if e.MayBeNewID {
+		stored |= mayBeNewID
+	}
+	return stored
+}
+
+// setStoredCause is the inverse of storedCause.
+func (e *Entry) setStoredCause(stored Cause) {
+	e.Cause = stored &^ causeFlags
+	e.AllDatabases = stored&allDatabases != 0
+	e.MayBeNewID = stored&mayBeNewID != 0
+}
 
 const blockRows = 128
 
@@ -54,6 +79,16 @@ func (b *block) bytes() int {
 	return bytes
 }
 
+// newBulk returns a bulk: see Log.AddBulk.
+func newBulk(e Entry, rules []*session.Rule, members session.Members, now int64) *block {
+	bulk := &block{opened: now, isBulk: true, members: members}
+	for _, rule := range rules {
+		e.User, e.Prefix, e.App = uint64(rule.Group), rule.Prefix, rule.App
+		bulk.add(&e)
+	}
+	return bulk
+}
+
 // add appends an entry. It overwrites nothing, so an earlier copy of the block stays valid.
 func (b *block) add(e *Entry) {
 	label := slices.Index(b.labels, e.Label)
@@ -61,17 +96,15 @@ func (b *block) add(e *Entry) {
 		label = len(b.labels)
 		b.labels = append(b.labels, e.Label)
 	}
-	r := row{e.User, e.Handle, e.At, uint32(min(e.Began/1000, math.MaxUint32)), uint16(label), e.Cause, e.DB}
-	if e.AllDatabases {
-		r.cause |= allDatabases
-	}
+	r := row{e.User, e.Handle, e.At, uint32(min(e.Began/1000, math.MaxUint32)), uint16(label), e.storedCause(), e.DB}
 	b.rows = append(b.rows, r)
 	b.latest = max(b.latest, e.At)
 }
 
 func (b *block) entry(r row) Entry {
-	return Entry{At: r.at, Began: int64(r.began) * 1000, Cause: r.cause &^ allDatabases, User: r.user, Handle: r.handle, DB: r.db,
-		Label: b.labels[r.label], AllDatabases: r.cause&allDatabases != 0}
+	e := Entry{At: r.at, Began: int64(r.began) * 1000, User: r.user, Handle: r.handle, DB: r.db, Label: b.labels[r.label]}
+	e.setStoredCause(r.cause)
+	return e
 }
 
 // find yields the entries that a query selects, the last added first. It returns false if yield does.
@@ -83,7 +116,8 @@ func (b *block) find(q Query, yield func(Entry) bool) bool {
 		return true
 	}
 	for _, r := range slices.Backward(b.rows) {
-		if q.selects(r.user, r.handle) && r.cause < UserOrder && !yield(b.entry(r)) {
+		cause := r.cause &^ causeFlags
+		if q.selects(r.user, r.handle) && (cause < UserOrder || cause == Continued) && !yield(b.entry(r)) {
 			return false
 		}
 	}

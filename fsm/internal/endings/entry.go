@@ -25,12 +25,13 @@ const (
 	Dropped
 	Blocked
 
-	// The remaining causes are notes for imports, which Log.Find does not return. An order is a revoke itself, whether or not
+	// The remaining causes are notes, of which Log.Find returns only Continued. An order is a revoke itself, whether or not
 	// it has found sessions. Its Began is the revoke's option BEFORE, and its Prefix the option PREFIX.
 
 	UserOrder // for the sessions of the User, or of all users if that is 0, except the one with the Handle
 	KeyOrder  // for the session with the Handle
 	Undone    // an import has taken back the session's ending
+	Continued // a mark has shown that the session's last Logout was a NewID
 
 	// Counted is the number of causes that have a counter of ended sessions. They come first.
 	Counted = Restore
@@ -38,7 +39,7 @@ const (
 
 var causeNames = [...]string{Logout: "logout", TTL: "ttl", Idle: "idle", Lifetime: "lifetime", Cap: "cap", Revoke: "revoke",
 	Eviction: "eviction", Flush: "flush", Replaced: "replaced", Fence: "fence", NewID: "new-id", Moved: "moved", Restore: "restore",
-	Dropped: "dropped", Blocked: "blocked", UserOrder: "user-order", KeyOrder: "key-order", Undone: "undone"}
+	Dropped: "dropped", Blocked: "blocked", UserOrder: "user-order", KeyOrder: "key-order", Undone: "undone", Continued: "continued"}
 
 // String returns the name by which commands and metrics show the cause.
 func (c Cause) String() string { return causeNames[c] }
@@ -52,6 +53,7 @@ func (c Cause) IsDeliberate() bool { return c < Counted && c != TTL && c != Evic
 // Entry is one ending of a session, or one dropped write.
 type Entry struct {
 	At    int64 // Unix milliseconds
+	Until int64 // if the entry is a trace of many endings, the time of the last; otherwise 0
 	Began int64 // the login in Unix milliseconds, of which a Log keeps the whole seconds; 0 if unknown
 	Cause Cause
 
@@ -61,8 +63,9 @@ type Entry struct {
 	Label
 
 	AllDatabases bool // the entry is an order that applies whatever DB says
+	MayBeNewID   bool // the user logged in on another key within Window of this Logout, so it may have been a change of id
 
-	// Unlisted means that the entry stands for all sessions under its prefix, and does not say whose they were.
+	// Unlisted means that the entry stands for many sessions under its prefix, and does not say whose they were.
 	Unlisted bool
 }
 

@@ -34,7 +34,7 @@ func (b *block) hashOf(r row) uint64 {
 	switch {
 	case b.isBulk:
 		return anySession
-	case r.cause&^allDatabases == UserOrder:
+	case r.cause&^causeFlags == UserOrder:
 		return r.user
 	}
 	return uint64(r.handle)
@@ -63,17 +63,20 @@ func (l *Log) Concerning(handle session.Handle, user session.User) iter.Seq[Entr
 		return true
 	}
 	return func(yield func(Entry) bool) {
-		if !search(&l.open, yield) {
-			return
-		}
-		for i := len(l.closed) - 1; i >= 0; i-- {
-			b := l.closed[i]
-			if b.span != nil && !mayConcern(b.span[:]) {
-				i -= b.place
-			} else if !search(b, yield) {
+		for q := range l.queues {
+			if !search(&q.open, yield) {
 				return
 			}
+			for i := len(q.closed) - 1; i >= 0; i-- {
+				b := q.closed[i]
+				if b.span != nil && !mayConcern(b.span[:]) {
+					i -= b.place
+				} else if !search(b, yield) {
+					return
+				}
+			}
 		}
+		slices.Values(l.traces)(yield)
 	}
 }
 
@@ -88,13 +91,15 @@ func (b *block) findSession(handle session.Handle, user session.User, yield func
 	})
 }
 
-// All iterates over the entries of single sessions and the orders, the first added first.
+// All iterates over the entries of single sessions and the notes, in no particular order.
 func (l *Log) All() iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
-		for _, b := range append(slices.Clone(l.closed), &l.open) {
-			for _, r := range b.rows {
-				if !b.isBulk && !yield(b.entry(r)) {
-					return
+		for q := range l.queues {
+			for _, b := range append(slices.Clone(q.closed), &q.open) {
+				for _, r := range b.rows {
+					if !b.isBulk && !yield(b.entry(r)) {
+						return
+					}
 				}
 			}
 		}
