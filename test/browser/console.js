@@ -101,7 +101,7 @@ const steps = {
     await sees(`${markup} has no live session`)
     await sees('The ACL user default ran SESSION REVOKE', region('Find a user'))
     await sees('Write dropped', region('Find a user'))
-    await sees('The history reaches back to', region('Find a user'))
+    await sees('The history is complete from', region('Find a user'))
     await sees(/^4 revoked$/, region('Logins and endings'))
     await page.getByLabel('User id').fill('nobody')
     await press('Find sessions')

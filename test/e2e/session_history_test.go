@@ -24,8 +24,8 @@ func TestWhyWasTheUserLoggedOut(t *testing.T) {
 			awaitMetrics(t, asked, `holdfast_session_endings_by_cause_total{cause="ttl"} 1`)
 		}
 	}
-	awaitAnswer(t, asked, "sessions list ann", 0, "Live sessions: 1", "ttl: ", "revoke: it was revoked (SESSION REVOKE by the ACL user default)",
-		"dropped: ", "flush: its database was emptied (FLUSHALL by the ACL user default)", "new-id: ", "The history reaches back to 2")
+	awaitAnswer(t, asked, "sessions list ann", 0, "Live sessions: 1", "ttl: ", "revoke: A revoke ended it. The ACL user default ran SESSION REVOKE.",
+		"dropped: ", "The ACL user default ran FLUSHALL.", "new-id: ", "The ACL user default ran RENAME.", "The history is complete from 2")
 	awaitMetrics(t, asked, `cause="revoke"} 1`, `cause="flush"} 1`, `cause="logout"} 1`, `cause="new-id"} 1`, `cause="cap"} 0`)
 
 	command := exec.Command(suite.Binary, "sessions", "list", "ann", "--http", asked.HTTP)

@@ -100,7 +100,7 @@ func TestCoverage(t *testing.T) {
 	}
 	logIn("sess:")
 	says(t, apply, true, "knows 1 session")
-	says(t, "sessions revoke 8 --http "+node.HTTP, true, `knows no session of the user "8"`)
+	says(t, "sessions revoke 8 --http "+node.HTTP, true, `The id was "8"`)
 
 	logIn("sess:", "blog:")
 	says(t, status, true, `POLICY SET blog: FENCE off SHAPE "[A-Za-z0-9_,-]{32}"`)

@@ -65,7 +65,7 @@ func explainSession(r *request) (any, error) {
 	explained["policies"] = policiesOf(explained["policies"])
 	explained["fences"] = objectsOf(explained["fences"])
 	if ended, ok := explained["ended"]; ok { // absent before fsm.VersionSessionHistory
-		explained["ended"] = objectsOf(ended)
+		explained["ended"] = r.explainedEndings(ended)
 	}
 	return explained, err
 }

@@ -32,30 +32,48 @@ func listSessions(r *request) (any, error) {
 	switch {
 	case historyErr != nil:
 		return nil, historyErr
-	case lacksPolicy && history["ended"] == nil: // the history outlasts the policies
+	case lacksPolicy && history.fields["ended"] == nil: // the history outlasts the policies
 		return nil, err
 	}
-	answer := r.coverage()
+	covered := r.coverage("LIST")
+	covered.isRestricted = covered.isRestricted || history.isRestricted
+	answer := covered.fields()
 	answer["total"], answer["sessions"] = total, objectsOf(listed[max(0, len(listed)-maxListedSessions):])
-	maps.Copy(answer, history)
+	maps.Copy(answer, history.fields)
+	switch {
+	case lacksPolicy:
+		answer["none"] = "No session policy is set, so live sessions are unknown, and no ending is recorded."
+	case total == 0:
+		answer["none"] = covered.none(r.scopeText(), history.namesUser)
+	}
 	return answer, nil
 }
 
-// endedSessions returns the response fields with a user's ended sessions, or noHistory with the reason why there are none
-// to show.
-func (r *request) endedSessions(user string) (object, error) {
+// endedSessions is what the history has of a user.
+type endedSessions struct {
+	fields       object // of the response: the ended sessions, or noHistory with the reason why there are none to show
+	isRestricted bool   // the ACL may hide some
+	namesUser    bool   // an entry is known to be that user's
+}
+
+func (r *request) endedSessions(user string) (endedSessions, error) {
 	switch {
 	case r.may("session|history") != nil:
-		return object{"noHistory": "this needs the ACL permission for SESSION HISTORY"}, nil
+		return endedSessions{fields: object{"noHistory": "this needs the ACL permission for SESSION HISTORY"}}, nil
 	case r.console.Node.Status().Version < fsm.VersionSessionHistory:
-		return object{"noHistory": fmt.Sprintf("they are recorded only from cluster version %d on", fsm.VersionSessionHistory)}, nil
+		reason := fmt.Sprintf("they are recorded only from cluster version %d on", fsm.VersionSessionHistory)
+		return endedSessions{fields: object{"noHistory": reason}}, nil
 	}
 	reply, err := r.do("SESSION", r.inScope("HISTORY", user, "LIMIT", maxListedSessions)...)
 	history := objectOf(reply)
 	live, _ := history["live"].([]any)
-	ended := objectsOf(history["ended"])
+	ended := r.explainedEndings(history["ended"])
 	onlyLiveIsCut := len(live) == maxListedSessions && len(ended) < maxListedSessions
-	return object{"ended": ended, "since": history["since"], "truncated": history["truncated"] == int64(1) && !onlyLiveIsCut}, err
+	return endedSessions{
+		fields:       object{"ended": ended, "since": history["since"], "truncated": history["truncated"] == int64(1) && !onlyLiveIsCut},
+		isRestricted: history["restricted"] != nil,
+		namesUser:    slices.ContainsFunc(ended, func(e object) bool { return e["handle"] != nil }),
+	}, err
 }
 
 // latestSessions runs SESSION LIST with the given user and options. If possible, it asks only for the latest
@@ -82,18 +100,18 @@ func revokeSessions(r *request) (any, error) {
 	if user == "" || all == (handle != "") {
 		return nil, badRequest("want user, and one of handle, prefix, db and all=1")
 	}
-	args, answer := r.inScope("REVOKE", "USER", user), object{"unreadable": 0}
+	args, covered := r.inScope("REVOKE", "USER", user), &coverage{}
+	var applications []string
 	if all {
 		sessions := r.sessionsByApplication(user) // this read also brings a follower's state up to date, which r.coverage then reads locally
-		applications := applicationsOf(sessions)
+		applications = applicationsOf(sessions)
 		if len(applications) > 1 && r.Form.Get("single") == "1" {
 			return nil, badRequest("nothing was revoked, because this id has sessions in several applications, where it may be different people (%s)",
 				strings.Join(applications, ", "))
 		}
-		answer = r.coverage()
-		answer["applications"] = applications
-		if notes, ok := answer["notes"].([]string); ok && slices.ContainsFunc(sessions, isNewlyFound) {
-			answer["notes"] = append(notes, newPolicyNote)
+		covered = r.coverage("REVOKE")
+		if slices.ContainsFunc(sessions, isNewlyFound) {
+			covered.notes = append(covered.notes, newPolicyNote)
 		}
 	} else {
 		args = args.Add("HANDLE", handle)
@@ -102,7 +120,17 @@ func revokeSessions(r *request) (any, error) {
 		args = args.Add("BLOCK", block)
 	}
 	revoked, err := redis.Int(r.do("SESSION", args...))
+	if revoked == 0 && covered.isRestricted {
+		covered.doubt, covered.needsBlock = hiddenSessionsDoubt, false
+	}
+	answer := covered.fields()
 	answer["revoked"] = revoked
+	if all {
+		answer["applications"] = applications
+	}
+	if all && revoked == 0 {
+		answer["none"] = covered.none(r.scopeText(), false)
+	}
 	return answer, err
 }
 
@@ -150,57 +178,4 @@ func applicationsOf(sessions []object) []string {
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
-}
-
-// coverage returns the response fields that warn why a list or a revoke may miss sessions of the user in the request's
-// parameter user: sessions that cannot be parsed, sessions that no policy covers, and prefixes that are deliberately
-// unprotected.
-func (r *request) coverage() object {
-	scope, user := r.Form.Get("prefix"), r.Form.Get("user")
-	if r.may("session|stats") != nil {
-		// Without the permission for SESSION STATS, do not search for sessions of this user that the policies miss,
-		// because that search samples the sessions of all applications.
-		user = ""
-	}
-	audit := r.console.Node.AuditSessions(user)
-	unreadable := r.console.Node.Status().Counts.Sessions.Unreadable
-	gaps, exempt, notes := []string{}, []string{}, []string{}
-	for _, p := range audit.Policies {
-		switch {
-		case !strings.HasPrefix(p.Prefix, scope):
-			unreadable -= p.Unreadable
-		case p.Exempt:
-			exempt = append(exempt, printable(p.Prefix))
-		case p.Warning != "":
-			gaps = append(gaps, fmt.Sprintf("The session policy of the prefix %q %s.", p.Prefix, p.Warning))
-		}
-	}
-	slow := 0 // how many of the gaps a block closes
-	for _, gap := range audit.Gaps {
-		overlaps := strings.HasPrefix(gap.Prefix, scope) || strings.HasPrefix(scope, gap.Prefix)
-		switch text := fmt.Sprintf("Some %s. %s", gap, gap.Remedy); {
-		case !overlaps || gap.NeedsBlock && r.Form.Get("block") != "":
-		case gap.IsNote:
-			notes = append(notes, text)
-		case gap.NeedsBlock:
-			slow++
-			fallthrough
-		default:
-			gaps = append(gaps, text)
-		}
-	}
-	answer := object{"unreadable": max(0, unreadable)}
-	if r.may("info") == nil { // listing unprotected prefixes needs the permission for INFO, as the health check does
-		answer["gaps"], answer["exempt"], answer["notes"], answer["checked"] = gaps, exempt, notes, audit.Sampled.String()
-	}
-	switch {
-	case len(audit.Policies) == 0:
-	case !slices.ContainsFunc(audit.Policies, func(p fsm.PolicyAudit) bool { return p.HadUser }):
-		answer["doubt"] = "no session policy has ever found a user"
-	case len(gaps) > slow:
-		answer["doubt"] = "a session policy misses its sessions"
-	case slow > 0:
-		answer["doubt"], answer["needsBlock"] = "a slow request can save a session again", true
-	}
-	return answer
 }

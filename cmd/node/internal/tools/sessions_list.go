@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 )
@@ -42,7 +41,7 @@ func (l *listCommand) Run() error {
 	if answer.Sessions == nil {
 		return errForeign
 	}
-	return answer.print(os.Stdout, describeUser(l.ID, l.Prefix, ""))
+	return answer.print(os.Stdout, l.ID)
 }
 
 // sessionList is the response of the API route sessions/list. Times are Unix milliseconds, and 0 means none.
@@ -55,40 +54,40 @@ type sessionList struct {
 	Truncated bool
 	NoHistory string
 
-	Unreadable   int
-	Gaps, Exempt []string
+	caveats
 }
 
 type listedSession struct {
 	Handle, Prefix       string
 	DB                   *int
 	Began, Seen, Expires int64
+	PredatesPolicy       int `json:"predates-policy"`
 }
 
 type endedSession struct {
 	listedSession
-	At                 int64
-	Cause, Command, By string
+	At, Until          int64
+	Cause, Explanation string
 }
 
-func (l sessionList) print(out io.Writer, user string) error {
+func (l sessionList) print(out io.Writer, id string) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "Live sessions:", l.Total)
 	if len(l.Sessions) > 0 {
 		fmt.Fprintln(w, "HANDLE\tPREFIX\tDB\tLOGIN (UTC)\tLAST USE\tEXPIRES")
 	}
 	for _, s := range l.Sessions {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", s.columns(), utcTime(s.Seen), utcTime(s.Expires))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", s.columns(), s.times(), utcTime(s.Expires))
 	}
 	if len(l.Ended) > 0 {
 		fmt.Fprintln(w, "\nEnded sessions and dropped writes, the latest last:")
 		fmt.Fprintln(w, "HANDLE\tPREFIX\tDB\tLOGIN (UTC)\tAT\tCAUSE")
 	}
 	for _, e := range slices.Backward(l.Ended) {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", e.columns(), utcTime(e.At), terminalSafe(e.Cause+": "+e.explanation()))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", e.columns(), utcTime(e.Began), e.when(), terminalSafe(e.Cause+": "+e.Explanation))
 	}
 	fmt.Fprintln(w)
-	for _, note := range l.notes(user) {
+	for _, note := range l.notes(id) {
 		fmt.Fprintln(w, terminalSafe(note))
 	}
 	return w.Flush()
@@ -100,7 +99,7 @@ func (s listedSession) columns() string {
 	if s.DB != nil {
 		db = fmt.Sprint(*s.DB)
 	}
-	return fmt.Sprintf("%s\t%q\t%s\t%s", terminalSafe(cmp.Or(s.Handle, "-")), s.Prefix, db, utcTime(s.Began))
+	return fmt.Sprintf("%s\t%q\t%s", terminalSafe(cmp.Or(s.Handle, "-")), s.Prefix, db)
 }
 
 func utcTime(unixMillis int64) string {
@@ -110,62 +109,55 @@ func utcTime(unixMillis int64) string {
 	return time.UnixMilli(unixMillis).UTC().Format(time.DateTime)
 }
 
-// causeTexts explain the causes of SESSION HISTORY.
-var causeTexts = map[string]string{
-	"logout":   "a client deleted the session or removed its user",
-	"ttl":      "the application's own TTL ran out",
-	"idle":     "the policy IDLE ended it",
-	"lifetime": "the policy LIFETIME ended it",
-	"cap":      "the policy CAP ended it, since the user had too many",
-	"revoke":   "it was revoked",
-	"eviction": "the maxmemory-policy evicted it",
-	"flush":    "its database was emptied",
-	"replaced": "another user logged in on its key",
-	"fence":    "a fence ended it, so that a dropped login gets a new id",
-	"new-id":   "no logout, since it continued under another id",
-	"moved":    "it was moved to another database",
-	"restore":  "the cluster was restored to this time, which lost all later logins",
-	"dropped":  "a fence dropped a write to the ended session",
-	"blocked":  "a revoke's block dropped a login",
+// times returns the table cells with the session's login and last use, as far as the cluster has seen them.
+func (s listedSession) times() string {
+	login, seen := utcTime(s.Began), "unknown"
+	if s.PredatesPolicy != 0 {
+		login = "before " + login
+	}
+	if s.Seen != 0 {
+		seen = utcTime(s.Seen)
+	}
+	return login + "\t" + seen
 }
 
-func (e endedSession) explanation() string {
-	text := cmp.Or(causeTexts[e.Cause], "this release of the tool does not know that cause")
-	if e.Handle == "" && e.Cause != "restore" {
-		text = "if the user had a session, " + text
+// when returns the time of an ending, or the span of a mass ending.
+func (e endedSession) when() string {
+	if utcTime(e.Until) == utcTime(e.At) || e.Until == 0 {
+		return utcTime(e.At)
 	}
-	command := strings.ToUpper(strings.ReplaceAll(e.Command, "|", " "))
-	switch {
-	case e.By != "":
-		return fmt.Sprintf("%s (%s by the ACL user %s)", text, command, e.By)
-	case command != "":
-		return fmt.Sprintf("%s (%s)", text, command)
-	}
-	return text
+	return utcTime(e.At) + " to " + utcTime(e.Until)
 }
 
 // notes returns sentences on how far the lists can be trusted.
-func (l sessionList) notes(user string) (notes []string) {
+func (l sessionList) notes(id string) (notes []string) {
 	switch {
 	case l.Ended == nil:
 		notes = append(notes, "Ended sessions cannot be shown: "+cmp.Or(l.NoHistory, "the node is of an earlier release")+".")
 	case l.Since == 0:
 		notes = append(notes, "Ended sessions are not recorded, because the setting session-history-seconds is 0.")
 	default:
-		notes = append(notes, "The history reaches back to "+utcTime(l.Since)+" UTC.")
+		notes = append(notes, "The history is complete from "+utcTime(l.Since)+" UTC on. What ended earlier may be missing.")
 	}
 	if l.Truncated || l.Total > len(l.Sessions) {
 		notes = append(notes, "Only the latest are listed. SESSION HISTORY with a LIMIT lists more.")
 	}
-	if l.Total+len(l.Ended) == 0 {
-		notes = append(notes, fmt.Sprintf("The cluster knows no session of %s. "+
-			"If you expect one, the policy USER may read another kind of id, which POLICY LIST shows.", user))
+	return append(notes, l.lines(id)...)
+}
+
+// caveats are the sentences in which the node says what its answer about a user's sessions does not show.
+type caveats struct {
+	None    string   // why there is no live session
+	Unknown []string // nil if the node is of an earlier release
+}
+
+// lines returns the sentences for the user with an id.
+func (c caveats) lines(id string) (lines []string) {
+	if c.Unknown == nil {
+		return []string{"The node is of an earlier release, so it is unknown whether sessions are missing here. The holdfast of that release can tell."}
 	}
-	if l.Unreadable > 0 {
-		notes = append(notes, fmt.Sprintf("Unreadable sessions may be missing: the cluster has %d, and SESSION STATS shows under which prefix.", l.Unreadable))
+	if c.None != "" {
+		lines = append(lines, fmt.Sprintf("%s The id was %q.", c.None, id))
 	}
-	for _, prefix := range l.Exempt {
-		notes = append(notes, fmt.Sprintf("Sessions under the prefix %q are unprotected on purpose, and so are not listed.", prefix))
-	}
-	return append(notes, l.Gaps...)
+	return append(lines, c.Unknown...)
 }

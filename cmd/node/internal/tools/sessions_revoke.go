@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 
 	"holdfast/cmd/node/internal/flagvalue"
@@ -23,8 +22,9 @@ type revokeCommand struct {
 
 func (revokeCommand) Help() string {
 	return `The node must run with --http. The exit status is 1 if the user may still be logged in: some sessions cannot be read,
-no policy has ever found a user, a sample of the keys has sessions that the policies miss, or a slow request can survive
-without --block. If the id has sessions in several applications, nothing is revoked until --prefix or --db names one.
+no policy has ever found a user, a sample of the keys has sessions that the policies miss, a slow request can survive without
+--block, or an ACL user that sees only some sessions has found none.
+If the id has sessions in several applications, nothing is revoked until --prefix or --db names one.
 
     holdfast sessions revoke 4711`
 }
@@ -36,18 +36,6 @@ func checkUserID(id string) error {
 		return errors.New("<user-id>: want the id of a user; the address of the node goes into --nodes")
 	}
 	return nil
-}
-
-// describeUser names a user for a message, with the prefix and the database to which a command was limited.
-func describeUser(id string, prefix *string, db string) string {
-	text := fmt.Sprintf("the user %q", id)
-	if prefix != nil {
-		text += fmt.Sprintf(" under the prefix %q", *prefix)
-	}
-	if db != "" {
-		text += " in database " + db
-	}
-	return text
 }
 
 // explainMissingPolicy adds the usual fix to the error of a cluster that has no session policy.
@@ -93,7 +81,7 @@ func (r *revokeCommand) Run() error {
 	if err != nil {
 		return explainMissingPolicy(err)
 	}
-	answer.print(describeUser(r.ID, r.Prefix, r.DB))
+	answer.print(r.ID)
 	switch {
 	case answer.Unreadable == nil:
 		return fmt.Errorf("the node at %s is of an earlier release: it ignores --block, and does not say whether sessions are unreadable", r.at.base.Host)
@@ -101,6 +89,8 @@ func (r *revokeCommand) Run() error {
 		return fmt.Errorf("unreadable sessions may have been missed: the cluster has %d, and SESSION STATS shows under which prefix", *answer.Unreadable)
 	case answer.NeedsBlock:
 		return fmt.Errorf("the user may be logged in again, because %s: revoke again with --block", answer.Doubt)
+	case answer.Restricted && answer.Revoked == 0:
+		return fmt.Errorf("the user may still be logged in, because %s: revoke as an ACL user that may", answer.Doubt)
 	case answer.Doubt != "":
 		return fmt.Errorf("the user may still be logged in, because %s: correct the policies with holdfast sessions detect, and revoke again", answer.Doubt)
 	}
@@ -113,26 +103,18 @@ type revocation struct {
 	Unreadable     *int
 	Doubt, Checked string
 	NeedsBlock     bool // a block would settle the doubt
+	Restricted     bool // the ACL user may not see all sessions
 
-	Applications, Gaps, Notes, Exempt []string
+	Applications []string
+	caveats
 }
 
-func (r revocation) print(user string) {
+func (r revocation) print(id string) {
 	fmt.Println("Sessions revoked:", r.Revoked)
-	if r.Revoked == 0 {
-		fmt.Printf("The cluster knows no session of %s. Either no such user is logged in, "+
-			"or the policy USER reads another kind of id, which POLICY LIST shows.\n", user)
-	}
-	if r.Applications == nil {
-		fmt.Println("The node is of an earlier release, which does not check whether the policies cover all logins.")
-	}
 	if len(r.Applications) > 1 {
 		fmt.Printf("They belonged to several applications, in which this id may be different people: %s.\n", strings.Join(r.Applications, ", "))
 	}
-	for _, prefix := range r.Exempt {
-		fmt.Printf("Sessions under the prefix %q are unprotected on purpose, so the user may still be logged in there.\n", prefix)
-	}
-	for _, line := range slices.Concat(r.Gaps, r.Notes, []string{r.Checked}) {
+	for _, line := range append(r.lines(id), r.Checked) {
 		if line != "" {
 			fmt.Println(terminalSafe(line))
 		}
