@@ -211,6 +211,7 @@ func (r *Remains) Recover(replaceSecret func() error) (clusterID string, err err
 	if !r.Interrupted {
 		clusterID = successorID(r.ClusterID)
 		r.leaveCluster(clusterID)
+		r.machine.RecordRestore()
 		if err := r.recovery.Prepare(clusterID, r.Term, r.writeSnapshot); err != nil {
 			return "", fmt.Errorf("nothing was changed: %w", err)
 		}

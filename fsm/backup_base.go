@@ -56,7 +56,7 @@ func (m *Machine) Detach(note string) {
 	}
 	if note != "" {
 		m.settings.set(RestoreNoteSetting, note)
-		m.recordRestore()
+		m.RecordRestore()
 	}
 	m.clusterID = ""
 	m.countQuotas()

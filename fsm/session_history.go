@@ -175,8 +175,9 @@ func (tx *Tx) recordDatabase(db int, cause endings.Cause, revoked int) {
 	m.recordBulk(e, rules, members)
 }
 
-// recordRestore records that the cluster was restored to its current state, which has lost all later logins and endings.
-func (m *Machine) recordRestore() {
+// RecordRestore records that the cluster was restored or recovered to its current state, which has lost any later logins and
+// endings. The machine must not be in use.
+func (m *Machine) RecordRestore() {
 	if rules := m.sessionRules(); m.keepsHistory() && !rules.Empty() {
 		e := endings.Entry{At: int64(m.clock), Cause: endings.Restore}
 		m.recordBulk(e, rules.All(), session.Members{})

@@ -39,3 +39,22 @@ func TestWhyWasTheUserLoggedOut(t *testing.T) {
 	suite.MustDo(t, asked, "CONFIG", "SET", "session-history-seconds", "0")
 	awaitAnswer(t, asked, "sessions list bob", 0, "not recorded")
 }
+
+// Support that may see only some sessions is never told that a user has none.
+func TestToolsSayWhatTheACLHides(t *testing.T) {
+	t.Parallel()
+	node := suite.Start(t).Nodes[0]
+	for _, line := range []string{
+		"POLICY SET s: USER @text FENCE 10m", "POLICY SET t: USER @text FENCE 10m", "SET s:1 ann", "SET t:1 bob",
+		"ACL SETUSER carts on nopass ~cart:* +@all -@admin", "ACL SETUSER tenant on nopass ~t:* +@all -@admin",
+	} {
+		suite.MustDo(t, node, strings.Fields(line)...)
+	}
+	awaitAnswer(t, node, "sessions list ann", 0, "Live sessions: 1")
+	awaitAnswer(t, node, "sessions list ann --user carts", 1, "may read no key")
+	awaitAnswer(t, node, "sessions revoke ann --user carts", 1, "may read no key")
+	awaitAnswer(t, node, "sessions list ann --user tenant", 0, "Your ACL user sees no session", "it is unknown whether")
+	awaitAnswer(t, node, "sessions revoke ann --user tenant", 1, "may still be logged in")
+	awaitAnswer(t, node, "sessions list ann --user tenant --prefix t:", 0, `knows no session of this user under the prefix "t:"`)
+	awaitAnswer(t, node, "sessions revoke bob --user tenant", 0, "Sessions revoked: 1")
+}

@@ -25,7 +25,7 @@ var causeTexts = map[string]causeText{
 	"flush":    {"Flushed", "Its whole database was emptied."},
 	"replaced": {"Replaced", "Another user logged in on the same key."},
 	"fence":    {"Ended by a fence", "Holdfast ended it after a dropped write, because it stemmed from a revoked session or held up a login."},
-	"restore":  {"Restored", "The cluster was restored to this time, which lost all later logins and the record of later endings."},
+	"restore":  {"Restored", "The cluster was restored or recovered to this time, which lost any later logins and the record of later endings."},
 	"new-id":   {"New id", "This was no logout: the session continued under another id."},
 	"moved":    {"Moved", "It was put into another database."},
 	"dropped":  {"Write dropped", "A late save would have brought the ended session back."},
