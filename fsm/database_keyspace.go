@@ -28,6 +28,7 @@ type keyspace struct {
 	expires   int // number of keys with a deadline
 	bytes     int // accounted memory of all keys: see object.memory
 	deadlines container.Heap[*bucket]
+	large     map[uint64]int // by hash, how many keys have largeKeyBytes or more; a snapshot does not read it
 }
 
 // bucket holds the keys whose hashes agree in their leading bits. The field depth is the number of those bits.
@@ -285,9 +286,9 @@ func (k *keyspace) count(s *slot, by int) {
 		k.expires += by
 	}
 	if by > 0 {
-		k.bytes += s.object.countMemory()
+		k.account(s.object, 0, s.object.countMemory())
 	} else {
-		k.bytes -= s.object.forgetMemory()
+		k.account(s.object, s.object.forgetMemory(), 0)
 	}
 }
 

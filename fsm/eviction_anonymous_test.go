@@ -457,11 +457,11 @@ func TestMemoryShares(t *testing.T) {
 	add(CompanionKeys, "", 9000, func(i int) { m.save(fmt.Sprint("n:expirations:", i), "") })
 	add(OtherKeys, ":1:", 3000, func(i int) { m.save(fmt.Sprint(":1:page:", i), "") })
 	add(OtherKeys, "", 3000, func(i int) { m.save(fmt.Sprintf("%032d:data", i), "") })
-	add(UnsampledMemory, "", 1, func(int) { m.do("SET|jobs:3|" + strings.Repeat("x", 3<<20)) })
+	add(OtherKeys, "jobs:", 1, func(int) { m.do("SET|jobs:3|" + strings.Repeat("x", 3<<20)) })
 	got := map[MemoryShare]int{}
 	for _, share := range m.MemoryShares() {
-		if share.Prefix == "jobs:" {
-			share.Kind, share.Prefix = UnsampledMemory, "" // whether the sample has the large key depends on its hash
+		if share.Kind == UnsampledMemory && int(share.Bytes) < m.usedMemory()/50 {
+			continue // the error of the sample
 		}
 		got[MemoryShare{Kind: share.Kind, Prefix: share.Prefix}] += int(share.Bytes)
 	}

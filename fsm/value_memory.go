@@ -69,16 +69,16 @@ func (o *object) forgetMemory() int {
 // nothing if the object has left the keyspace meanwhile.
 func (k *keyspace) recount(o *object) {
 	if o.isBoxed && o.box().bytes != 0 {
-		k.bytes -= o.forgetMemory()
-		k.bytes += o.countMemory()
+		before := o.forgetMemory()
+		k.account(o, before, o.countMemory())
 	}
 }
 
 // setText replaces the short string in o with s in place, and updates the keyspace's memory usage.
 func (k *keyspace) setText(o *object, s []byte) {
-	k.bytes -= o.memory()
+	before := o.memory()
 	o.setText(s)
-	k.bytes += o.memory()
+	k.account(o, before, o.memory())
 }
 
 func (s *str) memory() int { return stringMemory(s.b) }

@@ -21,6 +21,7 @@ const (
 	anonymousSessions MemoryKind = "anonymous"
 	evictableSessions MemoryKind = "evictable"
 	otherKeys         MemoryKind = "other"
+	singleKey         MemoryKind = "key"
 	companionKeys     MemoryKind = "companion"
 	evictableFences   MemoryKind = "evictable-fences"
 	sessionFences     MemoryKind = "fences"
@@ -148,9 +149,11 @@ func (s MemoryShare) describe() string {
 	case s.Kind == sessionFences || s.Kind == evictableFences:
 		return "fences of ended sessions"
 	case s.Kind == unsampledMemory:
-		return "a few large keys"
+		return "functions, or keys that the sample has missed"
+	case s.Kind == singleKey:
+		return fmt.Sprintf("the key %q", s.Prefix)
 	case s.Prefix == "":
-		return "keys without a common prefix"
+		return "keys without a prefix that is safe to show"
 	}
 	return fmt.Sprintf("keys under %q", s.Prefix)
 }

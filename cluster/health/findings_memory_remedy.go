@@ -32,7 +32,7 @@ func (e *examination) fenceRemedies() []string {
 // otherKeysRemedies proposes eviction only if every known session can be protected from it first.
 func (e *examination) otherKeysRemedies() []string {
 	m, prefixes := e.Memory, e.Sessions.Prefixes
-	if !m.isNotable(e.bytesOf(otherKeys, unsampledMemory)) {
+	if !m.isNotable(e.bytesOf(otherKeys, singleKey, unsampledMemory)) {
 		return nil
 	}
 	remedies := []string{"Or delete keys that are no sessions; redis-cli --memkeys finds large ones."}
@@ -103,7 +103,7 @@ func (e *examination) largestAnonymousShare() (MemoryShare, SessionPolicy, bool)
 // isLastResort reports whether logins already suffer, and evicting a share would free more than any harmless step.
 func (e *examination) isLastResort(share MemoryShare) bool {
 	harmless := e.bytesOf(evictableSessions)
-	if others := e.bytesOf(otherKeys, unsampledMemory); e.Memory.isNotable(others) {
+	if others := e.bytesOf(otherKeys, singleKey, unsampledMemory); e.Memory.isNotable(others) {
 		harmless += others
 	}
 	return (e.Memory.Refuses || e.evictsYoung()) && share.Bytes > max(harmless, e.Memory.Used/100)
