@@ -81,13 +81,15 @@ type SessionCounts struct {
 	Users      int // distinct users, counted separately in each database
 	Unreadable int
 	Fences     int
-	Bytes      int // accounted memory of the session indexes, fences and user blocks
-	Indexing   int // databases in which the reindexing pass after a policy change is still running
+	Bytes      int  // accounted memory of the session indexes, fences and user blocks
+	Indexing   int  // databases in which the reindexing pass after a policy change is still running
+	HasPolicy  bool // a session policy is set; without one, no session is counted
 	SessionTotals
 }
 
 func (m *Machine) sessionCounts() SessionCounts {
 	c := SessionCounts{Fences: m.sessions.fences.Active(), Bytes: m.sessionBytes(), SessionTotals: m.sessions.totals}
+	c.HasPolicy = !m.sessionRules().Empty()
 	for _, d := range m.dbs {
 		keys, sessions, users, unreadable := d.sessions.Counts()
 		c.Keys += keys

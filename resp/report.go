@@ -34,6 +34,9 @@ func Report(s *Server) (agents []AgentHost, last *Dump) {
 	return agents, s.lastDump.Load()
 }
 
+// LastDump returns the last RDB file that the server has sent, or nil. Unlike Report, it costs nothing.
+func (s *Server) LastDump() *Dump { return s.lastDump.Load() }
+
 // Parameter returns what CONFIG GET shows for the parameter with this name, and false if there is no such parameter.
 func (s *Server) Parameter(name string) (value string, known bool) {
 	p := findParameter(name)

@@ -82,6 +82,12 @@ func (r *request) userName() string { return cmp.Or(r.name, "default") }
 // everything.
 func (r *request) aclUser() *fsm.User { return r.console.Node.Users().Get(r.userName()) }
 
+// isConfined reports whether the request's ACL user sees only its own keys and load.
+func (r *request) isConfined() bool {
+	user := r.aclUser()
+	return user != nil && user.Confined()
+}
+
 // authenticated restricts a handler to ACL users, identified by HTTP basic authentication or by the login cookie. It
 // checks the password on every request, so a login ends when the password is changed or the user is disabled or
 // deleted.

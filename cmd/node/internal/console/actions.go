@@ -2,7 +2,6 @@ package console
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"io"
 	"math"
@@ -17,7 +16,6 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/fsm/session/preset"
 	"holdfast/internal/ctxtime"
 )
 
@@ -92,45 +90,6 @@ func deletePolicy(r *request) (any, error) {
 	}
 	deleted, err := redis.Int(r.do("POLICY", "DEL", r.Form.Get("prefix"), r.Form.Get("kind")))
 	return object{"deleted": deleted}, err
-}
-
-func setPreset(r *request) (any, error) {
-	p, known := preset.Lookup(r.Form.Get("name"))
-	if known && r.Form.Get("shape") != "" {
-		return object{}, setShapedPreset(r, p)
-	}
-	args := redis.Args{"PRESET", r.Form.Get("name")}
-	for _, option := range []string{"prefix", "path", "guest"} {
-		if value := r.Form.Get(option); value != "" {
-			args = args.Add(option, value)
-		}
-	}
-	_, err := r.do("POLICY", args...)
-	return object{}, err
-}
-
-// setShapedPreset sets the policies of a framework preset together with a SHAPE, the form of the session ids. It uses a
-// single atomic command if the cluster version supports that.
-func setShapedPreset(r *request, p preset.Preset) error {
-	if err := r.may("policy|preset"); err != nil {
-		return err
-	}
-	prefix := cmp.Or(r.Form.Get("prefix"), p.Prefix)
-	f := preset.Finding{Preset: p, Prefix: prefix, Guess: r.Form.Get("path"), Guest: r.Form.Get("guest"), Shape: r.Form.Get("shape")}
-	command, err := f.Command()
-	if err != nil {
-		return badRequest("%v", err)
-	}
-	commands := [][]string{command}
-	if r.console.Node.Status().Version < fsm.VersionLastingTrials {
-		commands = f.Commands()
-	}
-	for _, words := range commands {
-		if _, err := r.do(words[0], redis.Args{}.AddFlat(words[1:])...); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func liftFence(r *request) (any, error) {

@@ -36,6 +36,23 @@ func (c *Console) scheduled() *scheduled {
 	return s
 }
 
+// backupsOf sums up what the members report of backups. The leader's schedule comes first, because only it knows the
+// archive's lag. "unheard" has the members that may have a schedule of which nothing is known.
+func (c *Console) backupsOf(members []member) object {
+	var schedule *scheduled
+	isLeaders, unheard := false, []string{}
+	for _, m := range members {
+		switch {
+		case !m.Up || m.Report == nil:
+			unheard = append(unheard, m.ID)
+		case m.Report.Scheduled == nil || isLeaders:
+		case m.Leader || schedule == nil || m.Report.Scheduled.At > schedule.At:
+			schedule, isLeaders = m.Report.Scheduled, m.Leader
+		}
+	}
+	return object{"scheduled": schedule, "fromLeader": isLeaders, "unheard": unheard, "download": c.latestDownload()}
+}
+
 // withSchedule wraps a handler so that it runs only if the request's ACL user may run the given Redis command, and this
 // node has scheduled backups.
 func withSchedule(command string, h handler) handler {

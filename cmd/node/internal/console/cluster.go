@@ -97,7 +97,7 @@ func describeCluster(r *request) (any, error) {
 	hints := append(r.console.olderToolHints(r.Request), facts.Hints...)
 	return object{"at": time.Now().UnixMilli(), "health": facts.Judge(), "failuresTolerated": facts.FailuresTolerated(),
 		"members": members, "events": events, "traffic": traffic, "hints": hints, "checked": facts.Sessions.Checked,
-		"upgrade": facts.Upgrade(), "migration": migration, "copy": r.console.isCopy()}, nil
+		"upgrade": facts.Upgrade(), "migration": migration, "copy": r.console.isCopy(), "backups": r.console.backupsOf(members)}, nil
 }
 
 func (c *Console) migration() status.Migration {

@@ -49,6 +49,8 @@ type Console struct {
 	trail       *audit.Trail
 	pipes       *pipeListener
 	logins      logins
+	repeats     repeats
+	downloads   downloads
 	reportCache reportCache
 	history     history
 	userRates   userRates                     // of this node
@@ -182,6 +184,9 @@ func (c *Console) public(h handler) http.Handler {
 		defer r.closeConn()
 		var result any
 		err := r.admit()
+		if err == nil {
+			err = c.repeats.note(r.Header.Get(actionHeader))
+		}
 		if err == nil {
 			result, err = h(r)
 		}

@@ -17,7 +17,8 @@ import (
 //  1. A minute has the highest latencies of its rounds. Clients send few commands while they wait, so a percentile of
 //     the whole minute would hide a slow spell behind the fast commands around it. For the same reason, writes have a
 //     percentile of their own: on slow disks, they can fall below 1 % of all commands.
-//  2. Time in which the node did not run or reached no majority is left out, and not recorded as zero.
+//  2. Time in which the node did not run or reached no majority is left out, and not recorded as zero. Time without a
+//     session policy has traffic, but is left out of minute.Counted.
 //  3. A node adopts another node's version of a minute if that is based on more samples. The history therefore survives
 //     a rolling restart, and is lost only when all nodes are down at once.
 type history struct {
@@ -45,6 +46,8 @@ type minute struct {
 	Rounds  int `json:"rounds"`  // number of rounds with traffic figures, normally six
 	Samples int `json:"samples"` // number of nodes' samples in those rounds
 	Missing int `json:"missing"` // the most members whose traffic one of the rounds lacks
+
+	Counted int64 `json:"counted"` // the milliseconds that the tally covers: those in which the node recorded, and a session policy was set
 }
 
 // round is the result of one poll of all nodes.
@@ -61,6 +64,9 @@ type sample struct {
 	Writes  status.Histogram `json:"writes"` // the part of Latency that is of write commands
 	Errors  int64            `json:"errors"`
 	Minutes []minute         `json:"minutes"` // the completed minutes that the question asks for
+
+	HasCounted bool      `json:"hasCounted"` // the minutes have the field Counted, which release 0.6.0 lacks
+	Download   *download `json:"download"`   // see downloads
 }
 
 // add records what has happened between the previous round and this one.
@@ -69,11 +75,11 @@ func (h *history) add(now round) {
 	defer h.mu.Unlock()
 	if h.continues(now.sessions.At) {
 		m := h.minuteOf(h.last.sessions.At)
-		m.tally = m.plus(now.sessions.since(h.last.sessions))
+		m.addSessions(h.last.sessions, now.sessions)
 		m.addTraffic(*h.last, now)
 	}
 	for id, s := range now.samples {
-		h.adopt(s.Minutes, now.sessions.At)
+		h.adopt(s.countedMinutes(), now.sessions.At)
 		s.Minutes = nil
 		now.samples[id] = s
 	}
@@ -92,6 +98,26 @@ func (h *history) interrupt() {
 // continues reports whether a reading at the given time can be compared with the previous round.
 func (h *history) continues(at int64) bool {
 	return h.last != nil && at >= h.last.sessions.At && at-h.last.sessions.At < maxSampleGap
+}
+
+// addSessions adds the logins and endings between two readings of the running totals.
+func (m *minute) addSessions(before, after tally) {
+	m.tally = m.plus(after.since(before))
+	if before.hasPolicy && after.hasPolicy {
+		m.Counted += after.At - before.At
+	}
+}
+
+// countedMinutes returns the sample's minutes. Those of release 0.6.0 do not say whether a session policy was set, so their
+// rounds count as observed only if they have counted something.
+func (s sample) countedMinutes() []minute {
+	minutes := slices.Clone(s.Minutes)
+	for i, m := range minutes {
+		if !s.HasCounted && m.Logins+m.Endings+m.Dropped > 0 {
+			minutes[i].Counted = int64(m.Rounds) * sampleInterval.Milliseconds()
+		}
+	}
+	return minutes
 }
 
 // addTraffic adds the commands between two rounds, at the nodes that have answered both, if those are most of them.
@@ -171,8 +197,7 @@ func (h *history) between(since int64, now tally) []minute {
 	defer h.mu.Unlock()
 	shown := history{minutes: append([]minute{}, h.minutes[h.search(since):]...)}
 	if h.continues(now.At) && startOfMinute(h.last.sessions.At) >= since {
-		m := shown.minuteOf(h.last.sessions.At)
-		m.tally = m.plus(now.since(h.last.sessions))
+		shown.minuteOf(h.last.sessions.At).addSessions(h.last.sessions, now)
 	}
 	return shown.minutes
 }

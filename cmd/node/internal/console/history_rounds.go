@@ -30,6 +30,9 @@ func (c *Console) recordRounds() {
 	for s := c.Node.Membership(); s.FailuresTolerated() >= 0; s = c.Node.Membership() {
 		now := round{sessions: c.tally(), members: len(s.Members)}
 		now.samples = poll[sample](c, pollSample, since, sampleTimeout)
+		for _, s := range now.samples {
+			c.downloads.adopt(s.Download)
+		}
 		c.history.add(now)
 		c.userRates.current(c.Server.LoadByUser)
 		since = startOfMinute(now.sessions.At) - minuteMillis
@@ -49,7 +52,7 @@ func (c *Console) sample(since int64) sample {
 	latency := c.Server.CommandLatency()
 	return sample{
 		At: time.Now().UnixMilli(), Latency: latency.All(), Writes: latency.Write, Errors: latency.Errors,
-		Minutes: c.history.completed(since),
+		Minutes: c.history.completed(since), HasCounted: true, Download: c.latestDownload(),
 	}
 }
 

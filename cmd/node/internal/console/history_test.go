@@ -172,3 +172,26 @@ func TestHistoryShowsSessionsAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// Without a session policy nothing is counted, which is not the same as no login.
+func TestHistorySaysHowLongSessionsWereCounted(t *testing.T) {
+	p := newPlayedCluster()
+	h := p.newHistory()
+	p.run(80*time.Second, h)
+	p.sessions.hasPolicy = true
+	p.run(2*time.Minute, h)
+	var counted []int64
+	for _, m := range h.completed(0) {
+		counted = append(counted, m.Counted)
+	}
+	if want := []int64{0, 30_000, 60_000}; !slices.Equal(counted, want) {
+		t.Errorf("got %v, want %v", counted, want)
+	}
+}
+
+func TestMinutesOfOlderReleaseCountIfTheyHaveLogins(t *testing.T) {
+	older := sample{Minutes: []minute{{Rounds: 6}, {tally: tally{Logins: 1}, Rounds: 6}}}
+	if got := older.countedMinutes(); got[0].Counted != 0 || got[1].Counted != minuteMillis {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -25,6 +25,7 @@ const (
 	maxScans     = 100
 	maxScanCount = 500
 	scanPause    = time.Millisecond
+	maxNameBytes = 1024     // how much of a name is listed
 	maxRefBytes  = 64 << 10 // keys with longer names are listed, but their values cannot be opened
 )
 
@@ -36,6 +37,7 @@ type key struct {
 	Type   string `json:"type"`  // the Redis type; "" if the user may not read the key
 	Bytes  *int64 `json:"bytes"` // the reply to MEMORY USAGE; nil if the user may not read the key
 	TTL    *int64 `json:"ttl"`   // remaining lifetime in milliseconds; -1 if the key does not expire
+	Exact  exact  `json:"exact,omitempty"`
 }
 
 func searchKeys(r *request) (any, error) {
@@ -59,7 +61,8 @@ func searchKeys(r *request) (any, error) {
 		time.Sleep(scanPause)
 	}
 	keys, err := r.describeKeys(names)
-	return object{"keys": slices.DeleteFunc(keys, func(k key) bool { return k.Type == "none" }), "cursor": cursor}, err
+	keys = slices.DeleteFunc(keys, func(k key) bool { return k.Type == "none" })
+	return object{"keys": keys, "cursor": cursor, "confined": r.isConfined()}, err
 }
 
 func (r *request) describeKeys(names []string) ([]key, error) {
@@ -86,6 +89,9 @@ func (r *request) describeKeys(names []string) ([]key, error) {
 			}
 			k := key{Type: asString(own[0]), Bytes: asInt(own[1]), TTL: asInt(own[2]), Ref: r.console.seal(name)}
 			k.Name, k.Masked = mask(name, own[3])
+			if !k.Masked {
+				k.Exact = k.Exact.with("name", clip(name, maxNameBytes), k.Name)
+			}
 			keys = append(keys, k)
 		}
 	}
@@ -117,7 +123,7 @@ func mask(name string, policies any) (shown string, masked bool) {
 		}
 	}
 	if known && !masked {
-		return printable(clip(name, 1024)), false
+		return printable(clip(name, maxNameBytes)), false
 	}
 	return keytext.Under(printable(prefix), name), true
 }
@@ -150,6 +156,8 @@ func (c *Console) unseal(ref string) (string, error) {
 	return string(name), nil
 }
 
+var errKeyIsGone = badRequest("the key does not exist any more")
+
 func showValue(r *request) (any, error)   { return r.openKey(false) }
 func revealValue(r *request) (any, error) { return r.openKey(true) }
 
@@ -167,10 +175,13 @@ func (r *request) openKey(reveal bool) (any, error) {
 	switch {
 	case k.Type == "":
 		return nil, redis.Error("NOPERM this user may not read the key")
+	case k.Type == "none":
+		return nil, errKeyIsGone
 	case k.Masked && !reveal:
 		return object{"key": k}, nil
 	}
 	k.Name, k.Masked = printable(name), false
+	k.Exact = exact(nil).with("name", name, k.Name)
 	value, partial, err := r.readValue(name, k.Type)
 	return object{"key": k, "value": value, "partial": partial}, err
 }
@@ -203,7 +214,10 @@ func (r *request) readSlowLog(reveal bool) (any, error) {
 		}
 		entries = append(entries, entry)
 	}
-	return object{"entries": entries}, err
+	threshold, _ := r.console.Server.Parameter("slowlog-log-slower-than")
+	length, _ := r.console.Server.Parameter("slowlog-max-len")
+	isOff := strings.HasPrefix(threshold, "-") || length == "0"
+	return object{"entries": entries, "off": isOff, "more": len(all) == slowEntries}, err
 }
 
 func asString(reply any) string {

@@ -37,7 +37,7 @@ type userRates struct {
 	totals map[string]resp.UserLoad
 }
 
-// current returns the rates of the busiest users since the previous reading.
+// current returns the rates of the busiest users since the previous reading, or nil if there was none.
 func (u *userRates) current(read func() []resp.UserLoad) []userRate {
 	return u.rates.get(loadInterval, func() []userRate {
 		loads := read()
@@ -46,7 +46,7 @@ func (u *userRates) current(read func() []resp.UserLoad) []userRate {
 		var rates []userRate
 		for _, load := range loads {
 			totals[load.User] = load
-			if added := load.Since(u.totals[load.User]); added.Cost() > 0 && u.totals != nil {
+			if added := load.Since(u.totals[load.User]); added.Cost() > 0 {
 				rates = append(rates, userRate{
 					User:     printable(clip(load.User, 256)),
 					Commands: float64(added.Commands) / seconds,
@@ -56,7 +56,11 @@ func (u *userRates) current(read func() []resp.UserLoad) []userRate {
 				})
 			}
 		}
+		isFirst := u.totals == nil
 		u.at, u.totals = time.Now(), totals
+		if isFirst {
+			return nil
+		}
 		return busiest(rates, polledUsers)
 	})
 }
@@ -92,14 +96,13 @@ func showLoad(r *request) (any, error) {
 	var rates []userRate
 	missing := []string{}
 	for _, m := range c.Node.Membership().Members {
-		own, answered := answers[m.ID]
-		rates = append(rates, own...)
-		if !answered {
+		rates = append(rates, answers[m.ID]...)
+		if answers[m.ID] == nil {
 			missing = append(missing, m.ID)
 		}
 	}
-	if user := r.aclUser(); user != nil && user.Confined() {
-		rates = slices.DeleteFunc(rates, func(u userRate) bool { return u.User != printable(user.Name) })
+	if r.isConfined() {
+		rates = slices.DeleteFunc(rates, func(u userRate) bool { return u.User != printable(r.userName()) })
 	}
-	return object{"users": busiest(rates, shownUsers), "missing": missing}, nil
+	return object{"users": busiest(rates, shownUsers), "missing": missing, "confined": r.isConfined()}, nil
 }

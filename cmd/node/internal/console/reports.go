@@ -15,7 +15,7 @@ import (
 const FirstBroadcastKind byte = 0x80
 
 const (
-	askReport = FirstBroadcastKind + iota // asks each node for its report, which it returns as JSON
+	askReport = FirstBroadcastKind + iota // asks each node for its report, which it returns as JSON; the latest download may follow
 	askLead                               // asks the member whose id follows to take over leadership
 )
 
@@ -24,6 +24,10 @@ const (
 func (c *Console) Answer(kind byte, body []byte) (answer []byte) {
 	switch kind {
 	case askReport:
+		var theirs *download
+		if json.Unmarshal(body, &theirs) == nil {
+			c.downloads.adopt(theirs)
+		}
 		answer, _ = json.Marshal(c.own.Load()) // cannot fail: a report has only types that JSON can encode
 		c.refresh()
 	case askLead:
@@ -105,11 +109,9 @@ func (c *Console) report() *report {
 	if !expires.IsZero() {
 		r.Certificate = expires.UnixMilli()
 	}
-	agents, dump := resp.Report(c.Server)
+	agents, _ := resp.Report(c.Server)
 	r.Agents = describeAgents(agents)
-	if dump != nil {
-		r.Backup = &backup{dump.At.UnixMilli(), dump.Bytes, printable(dump.User)}
-	}
+	r.Backup = c.ownDownload()
 	if c.Backups != nil {
 		r.Scheduled = c.scheduled()
 	}
@@ -204,10 +206,12 @@ func (c *Console) gather() map[string]report {
 	ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
 	defer cancel()
 	reports := map[string]report{}
-	for _, answer := range c.Node.Broadcast(ctx, []byte{askReport}) {
+	known, _ := json.Marshal(c.latestDownload())
+	for _, answer := range c.Node.Broadcast(ctx, append([]byte{askReport}, known...)) {
 		var r report
 		if err := json.Unmarshal(answer, &r); err == nil && r.ID != "" {
 			reports[r.ID] = r
+			c.downloads.adoptFrom(r)
 		}
 	}
 	return reports

@@ -2,11 +2,8 @@ package console
 
 import (
 	"slices"
-	"strings"
 
 	"holdfast/cmd/node/internal/policylist"
-	"holdfast/cmd/node/transfer"
-	"holdfast/internal/detect"
 )
 
 func countSessions(r *request) (any, error) {
@@ -20,7 +17,7 @@ func countSessions(r *request) (any, error) {
 		lastHour = append(lastHour, m.tally)
 	}
 	return object{"sessions": s.Sessions, "users": s.Users, "keys": s.Keys, "unreadable": s.Unreadable, "fences": s.Fences,
-		"dropped": s.Dropped, "indexing": s.Indexing > 0, "minutes": lastHour}, nil
+		"dropped": s.Dropped, "indexing": s.Indexing > 0, "counted": s.HasPolicy, "minutes": lastHour}, nil
 }
 
 // objectOf converts a Redis reply of alternating names and values to a JSON object.
@@ -29,9 +26,10 @@ func objectOf(reply any) object {
 	converted := object{}
 	for pair := range slices.Chunk(fields, 2) {
 		if text, ok := pair[1].([]byte); ok {
-			pair[1] = printable(string(text))
+			setName(converted, asString(pair[0]), string(text))
+		} else {
+			converted[asString(pair[0])] = pair[1]
 		}
-		converted[asString(pair[0])] = pair[1]
 	}
 	return converted
 }
@@ -79,38 +77,10 @@ func policiesOf(list any) []object {
 	parsed, _ := policylist.Parse(list, nil)
 	policies := []object{}
 	for _, p := range parsed {
-		policies = append(policies, object{"prefix": printable(p.Prefix), "kind": p.Kind, "value": printable(p.Value)})
+		policy := object{"kind": p.Kind}
+		setName(policy, "prefix", p.Prefix)
+		setName(policy, "value", p.Value)
+		policies = append(policies, policy)
 	}
 	return policies
-}
-
-const sampledKeys = 1000
-
-func detectFrameworks(r *request) (any, error) {
-	conn, err := r.connect()
-	if err != nil {
-		return nil, err
-	}
-	sampled, err := transfer.SampleConn(conn, sampledKeys)
-	found := []object{}
-	plan := sampled.Plan(detect.Answers{}, nil)
-	for _, a := range plan.Applications {
-		blocked := a.Blocks()
-		framework := object{"name": a.Name, "prefix": strings.ToValidUTF8(a.Prefix, "?"), "path": a.Path,
-			"users": a.Users, "anonymous": a.None, "unreadable": a.Unreadable, "guest": a.Guest, "shape": a.Shape, "doubt": a.Doubt(),
-			"ambiguous": blocked && a.Users > 0, "blocked": blocked, "issues": issuesOf(a.Issues)}
-		found = append(found, framework)
-	}
-	return object{"sampled": sampled.Keys, "keys": sampled.Total, "frameworks": found, "issues": issuesOf(plan.Issues)}, err
-}
-
-// issuesOf lists the issues that a plan leaves to the operator.
-func issuesOf(issues []detect.Issue) []object {
-	all := []object{}
-	for _, issue := range issues {
-		if !issue.Solved && !issue.Accepted {
-			all = append(all, object{"code": issue.Name, "text": issue.Text(detect.Inline)})
-		}
-	}
-	return all
 }

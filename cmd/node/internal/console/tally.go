@@ -13,6 +13,8 @@ type tally struct {
 	Dropped int64 `json:"dropped"`
 
 	Causes map[string]int64 `json:"causes,omitempty"` // the endings by cause; shared between copies, so never modified
+
+	hasPolicy bool // whether a session policy was set when the totals were read; without one, nothing is counted
 }
 
 // since returns what was added after an earlier reading of the running totals.
@@ -52,5 +54,5 @@ func (c *Console) tally() tally {
 	for cause, count := range s.ByCause.All() {
 		causes[cause] = int64(count)
 	}
-	return tally{time.Now().UnixMilli(), int64(s.Logins), int64(s.Endings), int64(s.Dropped), causes}
+	return tally{time.Now().UnixMilli(), int64(s.Logins), int64(s.Endings), int64(s.Dropped), causes, s.HasPolicy}
 }

@@ -53,7 +53,7 @@ func (r *request) readValue(name, kind string) (value tree, partial bool, err er
 	case "stream":
 		reply, err = r.do("XRANGE", name, "-", "+", "COUNT", maxElements+1)
 	default:
-		err = badRequest("the key does not exist any more")
+		err = errKeyIsGone
 	}
 	all := elements(kind, reply, new(maxValueBytes))
 	return tree{Kind: kind, Children: all[:min(len(all), maxElements)]}, partial || len(all) > maxElements, err
@@ -150,15 +150,6 @@ func decodeJSON(d *json.Decoder, name string, depth int) (t tree, ok bool) {
 func isText(s string) bool {
 	isInvisible := func(r rune) bool { return !unicode.IsGraphic(r) && !strings.ContainsRune("\n\r\t", r) }
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, isInvisible)
-}
-
-// printable returns s, quoted if it has invalid UTF-8 or invisible characters, such as those that reverse the text
-// direction.
-func printable(s string) string {
-	if isText(s) && !strings.ContainsAny(s, "\n\r\t") {
-		return s
-	}
-	return strconv.QuoteToGraphic(s)
 }
 
 // clip truncates s at a character boundary, and appends an ellipsis if it has cut anything. most is the maximum number
