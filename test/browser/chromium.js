@@ -1,6 +1,9 @@
 // What the scripts for Chromium share. chromium_test.go has the cluster, and answers each line of JSON that this prints.
 // With SCREENSHOTS=DIR, every checked view is also saved in light and dark, wide and narrow. PATIENCE bounds each wait, in seconds.
+// CONTEXT has further options of Playwright's browser context, as JSON. TRUSTED is the file of a certificate to accept.
 import assert from 'node:assert/strict'
+import { X509Certificate, hash } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
 import axe from 'axe-core'
@@ -12,15 +15,20 @@ export async function cluster(...request) {
   return JSON.parse((await answers.next()).value)
 }
 export const redis = (...args) => cluster('do', ...args)
+export const redisAt = (node, ...args) => cluster('do-at', node, ...args)
 export const urls = await cluster('urls')
 
-const browser = await chromium.launch({
+// Chromium has no option for a CA's file, but accepts a certificate by the hash of its key.
+const trusted = process.env.TRUSTED && new X509Certificate(await readFile(process.env.TRUSTED)).publicKey.export({ type: 'spki', format: 'der' })
+const trusting = trusted ? [`--ignore-certificate-errors-spki-list=${hash('sha256', trusted, 'base64')}`] : []
+
+export const browser = await chromium.launch({
   executablePath: process.argv[2],
-  args: ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
+  args: ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1', ...trusting],
 })
 const wide = { width: 1280, height: 900 }
 const narrow = { width: 375, height: 740 }
-export const context = await browser.newContext({ viewport: wide, reducedMotion: 'reduce' })
+export const context = await browser.newContext({ viewport: wide, reducedMotion: 'reduce', ...JSON.parse(process.env.CONTEXT ?? '{}') })
 context.setDefaultTimeout(Number(process.env.PATIENCE ?? 60) * 1000)
 export const page = await context.newPage()
 const problems = []
@@ -33,11 +41,12 @@ const buttons = (name, within = page) => within.getByRole('button', { name, exac
 export const press = (name, within) => buttons(name, within).first().click()
 export const visit = (name) => page.getByRole('link', { name, exact: true }).click()
 export const dialog = page.locator('dialog')
+export const outcomes = page.locator('#outcomes')
 
 export async function agree(effect, verb, outcome) {
   await sees(effect, dialog)
   await press(verb, dialog)
-  await sees(outcome, page.locator('#toast'))
+  await sees(outcome, outcomes)
 }
 
 export async function logIn(user, password) {
@@ -46,10 +55,22 @@ export async function logIn(user, password) {
   await page.keyboard.press('Enter')
 }
 
+// Agrees to the download of a backup, and returns the file that the browser has saved.
+export async function downloadBackup() {
+  await press('Download a backup')
+  const [download] = await Promise.all([page.waitForEvent('download'), agree('unencrypted', 'Download', 'The whole backup has arrived')])
+  return readFile(await download.path(), 'latin1')
+}
+
+export async function dismissOutcomes() {
+  while (await buttons('Dismiss', outcomes).count()) await press('Dismiss', outcomes)
+}
+
 let looks = 0
 
 // Runs axe-core, in the two schemes and widths by turns, and looks for cut tables and for markup that became elements.
-export async function check(name) {
+// Without `audits` it leaves out axe-core, which needs the page's clock to run.
+export async function check(name, { audits = true } = {}) {
   const look = async (colorScheme, size) => {
     await page.emulateMedia({ colorScheme })
     await page.setViewportSize(size)
@@ -67,7 +88,7 @@ export async function check(name) {
   for (const table of cutTables) problems.push(`${name}: the table "${table}" is cut on a phone`)
   await look(looks % 2 ? 'dark' : 'light', looks++ % 3 === 1 ? narrow : wide)
   if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source)
-  const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }))
+  const { violations = [] } = audits && await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }))
   for (const v of violations.filter((v) => ['serious', 'critical'].includes(v.impact))) problems.push(`${name}: ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`)
   if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) problems.push(`${name} is wider than the screen`)
   assert.equal(await page.locator('#injected, img[src=x]').count(), 0)

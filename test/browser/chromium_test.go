@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,11 +62,12 @@ func TestArchiveInConsole(t *testing.T) {
 func runScript(t *testing.T, s *stage, file string, args ...string) {
 	defer func() { s.unload() }()
 	chromium, _ := exec.LookPath("chromium")
-	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute) // some of Playwright's calls have no deadline
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // some of Playwright's calls have no deadline
 	defer cancel()
 	script := exec.CommandContext(ctx, "node", append([]string{file, chromium}, args...)...)
 	script.WaitDelay = 10 * time.Second
 	script.Cancel = func() error { return script.Process.Signal(os.Interrupt) } // it closes the browser
+	script.Env = append(os.Environ(), s.env...)
 	var output bytes.Buffer
 	script.Stderr = &output
 	in, _ := script.StdinPipe()
@@ -91,6 +93,7 @@ type stage struct {
 	t      *testing.T
 	c      *harness.Cluster
 	agent  *harness.Node
+	env    []string // further variables of the script
 	unload func()
 }
 
@@ -104,6 +107,13 @@ func (s *stage) answer(verb string, args []string) (answer any) {
 	case "urls":
 		return urls
 	case "do":
+		return suite.MustDo(t, nodes["n1"], args...)
+	case "do-at":
+		return suite.MustDo(t, nodes[args[0]], args[1:]...)
+	case "do-encoded": // JSON cannot carry all bytes
+		for i := range args {
+			args[i], _ = url.PathUnescape(args[i])
+		}
 		return suite.MustDo(t, nodes["n1"], args...)
 	case "slow": // a client's name, and its command
 		conn := suite.DialNode(t, nodes["n1"])
@@ -129,6 +139,12 @@ func (s *stage) answer(verb string, args []string) (answer any) {
 		err = nodes[args[0]].Resume()
 	case "start": // all nodes that are down
 		err = s.c.Start()
+	case "restart": // one node that is down
+		err = errors.Join(nodes[args[0]].Start(), nodes[args[0]].WaitReady(wait.Timeout))
+	case "address":
+		return nodes[args[0]].Addr
+	case "ready":
+		err = nodes[args[0]].WaitReady(wait.Timeout)
 	case "load":
 		s.load()
 	case "unload":

@@ -1,9 +1,8 @@
 // Uses every view of the console in Chromium.
 import assert from 'node:assert/strict'
-import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { hostname } from 'node:os'
-import { agree, check, cluster, context, dialog, logIn, page, press, redis, region, run, sees, urls, visit } from './chromium.js'
+import { agree, check, cluster, context, dialog, dismissOutcomes, downloadBackup, logIn, outcomes, page, press, redis, region, run, sees, urls, visit } from './chromium.js'
 
 const markup = '<img src=x onerror=alert(1)><b id=injected>'
 const session = (user) => JSON.stringify({ cookie: { path: '/' }, passport: { user } })
@@ -33,8 +32,8 @@ const steps = {
     await page.getByLabel('Value').fill('soon')
     await press('Set policy')
     await press('Change the policy')
-    await dialog.getByRole('alert').waitFor()
-    await page.keyboard.press('Escape')
+    await sees('Refused: Set the lifetime policy of keys under sess:', outcomes)
+    await dismissOutcomes()
     await page.getByLabel('Value').fill('12h')
     await press('Set policy')
     await agree('beyond the limit end', 'Change the policy', 'The policies were changed')
@@ -42,9 +41,9 @@ const steps = {
     await sees('A session ends this long after its login', region('Policies'))
     await redis('POLICY', 'SET', '', 'EVICT', 'first')
     await press('Delete lifetime of sess:')
-    await agree('Keys under sess: lose their lifetime policy', 'Delete the policy', 'The policies were changed')
+    await agree('keys under sess: lose their lifetime policy', 'Delete the policy', 'The policies were changed')
     await press('Delete evict of all keys')
-    await agree('All keys lose their evict policy', 'Delete the policy', 'The policies were changed')
+    await agree('all keys lose their evict policy', 'Delete the policy', 'The policies were changed')
     await region('Policies').getByText('first', { exact: true }).waitFor({ state: 'detached' })
     assert.doesNotMatch(String(await redis('POLICY', 'LIST')), /lifetime|evict/)
 
@@ -58,11 +57,11 @@ const steps = {
     await press('Cancel')
     assert.equal(await redis('SESSION', 'COUNT', markup), 3)
     await press('Revoke')
-    await agree(`${markup} is logged out of session`, 'Revoke', 'Revoked 1 session.')
+    await agree(`${markup} is logged out of session`, 'Revoke', `Revoked 1 session of ${markup}.`)
     await sees('has 2 sessions')
     await check('sessions')
     await press('Revoke all')
-    await agree('everywhere', 'Revoke', 'Revoked 2 sessions.')
+    await agree('everywhere', 'Revoke', `Revoked 2 sessions of ${markup}.`)
     await redis('SET', id(1), readBySlowRequest)
     await sees(/^Late writes dropped1Saves/)
     await sees(/^Sessions1Stored/)
@@ -90,29 +89,33 @@ const steps = {
     assert.equal(await region('Find a user').getByText('unknown').count(), 0)
     await check('evidence')
     await press('Revoke all')
-    await agree('everywhere', 'Revoke', 'Revoked 1 session, but 3 sessions cannot be read')
-    await sees(`No session of ${markup} was found`)
+    await agree('everywhere', 'Revoke', 'Unreadable sessions may be this user\'s: the cluster has 3')
+    await dismissOutcomes()
+    await sees('No session of this user was found')
     await redis('DEL', id(5), id(6), id(7))
   },
 
   async 'coverage'() {
     await sees('[A-Za-z0-9_,-]{32}', region('Policies'))
     await press('Find sessions')
-    await sees(`${markup} has no live session`)
+    await sees('This user has no live session')
     await sees('The ACL user default ran SESSION REVOKE', region('Find a user'))
     await sees('Write dropped', region('Find a user'))
     await sees('The history is complete from', region('Find a user'))
     await sees(/^4 revoked$/, region('Logins and endings'))
     await page.getByLabel('User id').fill('nobody')
     await press('Find sessions')
-    await sees('The cluster knows no session of nobody')
+    await sees('The cluster knows no session of this user')
     await page.getByLabel('User id').fill(markup)
     await redis('MSET', id(8), session(markup), id(9), '{"cookie":{},"adminId":1}')
     await press('Find sessions')
     await sees('seem logged in at adminId', region('Find a user'))
     await check('coverage')
     await press('Revoke all')
-    await agree('everywhere', 'Revoke', 'Revoked 1 session, but the user may still be logged in')
+    await agree('everywhere', 'Revoke', `Revoked 1 session of ${markup}, but the user may still be logged in`)
+    await sees('seem logged in at adminId', outcomes)
+    await check('doubtful-revoke')
+    await dismissOutcomes()
     await redis('DEL', id(9))
   },
 
@@ -155,9 +158,7 @@ const steps = {
   async 'backup and leader'() {
     await cluster('load')
     await visit('Cluster')
-    await press('Download a backup')
-    const [download] = await Promise.all([page.waitForEvent('download'), agree('unencrypted', 'Download', 'requested')])
-    const file = await readFile(await download.path(), 'latin1')
+    const file = await downloadBackup()
     assert.ok(file.startsWith('REDIS') && file.includes('sess:'))
     await sees('from n1 by user default')
     for (const target of ['n3', 'n2']) {
@@ -216,7 +217,7 @@ const steps = {
     assert.equal(await page.getByRole('link', { name: 'Open n3' }).getAttribute('href'), `${urls.n3}/#cluster`)
     await check('offline')
     await cluster('start')
-    await sees('Log in to the cluster')
+    await sees('The node no longer accepts your login')
   },
 
   async 'few rights'() {
@@ -250,7 +251,7 @@ const steps = {
 
   async 'foreign pages'() {
     await logIn('default', 'secret')
-    await sees('follower')
+    await sees('from n1 by user default') // n1 has restarted since
     const other = await context.newPage()
     assert.equal((await other.goto(urls.n1.replace('127.0.0.1', 'rebound.test'))).status(), 403)
     // Another port is the same site, so the browser sends the cookie.

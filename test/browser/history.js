@@ -22,7 +22,7 @@ await run({
     await alter('history', (json) => {
       const now = json.at - json.at % 60_000
       json.minutes = Array.from({ length: 1440 }, (_, i) => ({
-        at: now - (1439 - i) * 60_000, rate: 100, errors: 0, p50: 1, p99: 2, writeP99: 3, rounds: 6, missing: 0, logins: 1, dropped: 0,
+        at: now - (1439 - i) * 60_000, rate: 100, errors: 0, p50: 1, p99: 2, writeP99: 3, rounds: 6, missing: 0, counted: 60_000, logins: 1, dropped: 0,
         causes: { 'new-id': 1, ...i === 700 && { eviction: 4321 } },
       })).filter((m, i) => i < 100 || i >= 200)
     })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { check, cluster, dialog, logIn, page, press, redis, run, sees, urls, visit } from './chromium.js'
 
-const controls = page.locator('#view').locator('button, input, select, a')
+const controls = page.locator('#view').locator('button, input, select, a:not([href="#cluster"])') // the banner links to the health
 const views = { Sessions: 'Find sessions', Keys: 'Search', 'Slow log': 'Refresh', Cluster: 'Download a backup' }
 
 async function offersNothing(name) {

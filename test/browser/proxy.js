@@ -1,7 +1,6 @@
 // Uses the console through a proxy. The further arguments are the URL below which it has the nodes, and what it keeps of a request.
 import assert from 'node:assert/strict'
-import { readFile } from 'node:fs/promises'
-import { agree, check, cluster, context, logIn, page, press, run, sees, urls, visit } from './chromium.js'
+import { agree, check, cluster, context, downloadBackup, logIn, outcomes, page, press, redis, run, sees, urls, visit } from './chromium.js'
 
 const [proxy, kind] = process.argv.slice(3)
 
@@ -29,9 +28,20 @@ await run({
   },
 
   async 'backup'() {
-    await press('Download a backup')
-    const [download] = await Promise.all([page.waitForEvent('download'), agree('unencrypted', 'Download', 'requested')])
-    assert.match(await readFile(await download.path(), 'latin1'), /^REDIS/)
+    assert.match(await downloadBackup(), /^REDIS/)
+  },
+
+  async 'a revoke'() {
+    await redis('POLICY', 'SET', 's:', 'USER', '@text')
+    await redis('SET', `s:${kind}`, `a/b ${kind}?&%2F`)
+    await visit('Sessions')
+    await page.getByLabel('User id').fill(`a/b ${kind}?&%2F`)
+    await press('Find sessions')
+    await press('Revoke all')
+    await agree('everywhere', 'Revoke', 'Revoked 1 session')
+    assert.equal(await redis('EXISTS', `s:${kind}`), 0)
+    await page.goto(`${proxy}/n1/`)
+    await sees('follower')
   },
 
   async 'another name for the proxy'() {
@@ -42,6 +52,9 @@ await run({
 
   async 'link to another node'() {
     await cluster('kill', 'n1')
+    await press('Log out') // the proxy answers in the node's place, and cannot tell whether the node has got the request
+    await sees('Outcome unknown: Log out', outcomes)
+    await sees('a proxy reports the status 502', outcomes)
     await visit('Open n2')
     await logIn('default', 'secret')
     await sees('n1 is down')

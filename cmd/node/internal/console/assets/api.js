@@ -1,10 +1,15 @@
 // @ts-check
-// Calls of the API, and how the page asks before an action and reports its outcome.
-import { button, empty, form, h, part, render } from './dom.js'
+// Calls of the API, and what the user who has logged in may do.
+import { empty, h, render } from './dom.js'
+import { encode } from './names.js'
 
-export class Refusal extends Error {
+/** @typedef {import('./names.js').Values} Values */
+/** @typedef {import('./dom.js').Child} Child */
+
+/** A call that has not succeeded. */
+export class Failure extends Error {
   /**
-   * @param {string} code as in an error reply, or OFFLINE
+   * @param {string} code as in an error reply; OFFLINE if no answer came, and HTTP for a refusal that is not the API's
    * @param {string} message
    */
   constructor(code, message) {
@@ -12,6 +17,21 @@ export class Refusal extends Error {
     this.code = code
   }
 }
+
+/** @type {(error: unknown, ...codes: string[]) => boolean} */
+export const hasCode = (error, ...codes) => error instanceof Failure && codes.includes(error.code)
+
+/**
+ * Reports whether an error proves that its request has had no effect.
+ * @param {unknown} error
+ */
+export const isRefusal = (error) => error instanceof Failure && !hasCode(error, 'OFFLINE', 'UNCERTAIN')
+
+/**
+ * Returns an error as a sentence.
+ * @param {unknown} error
+ */
+export const reasonOf = (error) => (error instanceof Error ? error.message : String(error)).replace(/(?<![.!?])$/, '.')
 
 /** @typedef {{user: string, anonymous: boolean, may: string[], majority: boolean, copy: boolean}} User */
 /** @type {{user: User | null}} */
@@ -26,26 +46,64 @@ export const hasRight = (command) => login.user?.may.includes(command) ?? false
  */
 export const may = (command) => hasRight(command) && (command === 'info' || login.user?.majority === true)
 
-/** @type {(path: string, init: RequestInit) => Promise<any>} */
-async function call(path, init) {
-  let response, body
-  try {
-    response = await fetch(`api/v1/${path}`, init)
-    body = await response.json()
-    if (!response.ok && !body.code) throw new Error('a proxy has answered')
-  } catch {
-    throw new Refusal('OFFLINE', init.method ? 'The node did not answer, so the outcome is unknown.' : 'The node does not answer.')
-  }
-  if (response.status === 401 && path !== 'login') dispatchEvent(new Event('loggedout'))
-  if (!response.ok) throw new Refusal(body.code, body.error)
-  return body
+/**
+ * @typedef {object} Options
+ * @property {number} [timeout] for how many milliseconds the node may stay silent
+ * @property {boolean} [once] whether the node must not run the request again if the browser repeats it
+ * @property {(response: Response, heard: () => void) => Promise<any>} [read] reads a response that is no JSON, and calls heard
+ *   whenever a part arrives
+ */
+
+/**
+ * Returns what a response with an error status says.
+ * @param {Response} response
+ */
+async function failureOf(response) {
+  const { status, headers } = response
+  const type = headers.get('Content-Type') ?? ''
+  const body = type.startsWith('application/json') ? await response.json() : {}
+  if (typeof body.code === 'string' && typeof body.error === 'string') return new Failure(body.code, body.error)
+  // A proxy may have passed the request on before it gave up.
+  if (status >= 500 || status === 408) return new Failure('OFFLINE', `The node does not answer: a proxy reports the status ${status}.`)
+  const text = type.startsWith('text/plain') ? (await response.text()).trim().slice(0, 300) : ''
+  return new Failure('HTTP', text || `A proxy reports the status ${status}.`)
 }
 
-/** @type {(path: string, query?: Record<string, string>, timeout?: number) => Promise<any>} */
-export const get = (path, query = {}, timeout = 60_000) => call(`${path}?${new URLSearchParams(query)}`, { signal: AbortSignal.timeout(timeout) })
+/** @type {(method: string, route: string, values: Values, options: Options) => Promise<any>} */
+async function call(method, route, values, { timeout = 60_000, once, read }) {
+  const { user } = login
+  const patience = new AbortController()
+  const wait = () => setTimeout(() => patience.abort(), timeout)
+  let timer = wait()
+  const heard = () => {
+    clearTimeout(timer)
+    timer = wait()
+  }
+  const headers = new Headers(once ? { 'Holdfast-Action': crypto.getRandomValues(new Uint32Array(4)).join('-') } : {})
+  if (method === 'POST') headers.set('Content-Type', 'application/x-www-form-urlencoded')
+  const [url, body] = method === 'POST' ? [route, encode(values)] : [`${route}?${encode(values)}`, null]
+  let refusal
+  try {
+    const response = await fetch(`api/v1/${url}`, { method, headers, body, signal: patience.signal })
+    if (response.ok) return await (read ? read(response, heard) : response.json())
+    refusal = await failureOf(response)
+  } catch {
+    throw new Failure('OFFLINE', patience.signal.aborted ? `The node does not answer within ${timeout / 1000} s.` : 'The node does not answer.')
+  } finally {
+    clearTimeout(timer)
+  }
+  if (hasCode(refusal, 'NOAUTH', 'WRONGPASS') && user && user === login.user) dispatchEvent(new Event('loggedout'))
+  throw refusal
+}
 
-/** @type {(path: string, values?: Record<string, string>) => Promise<any>} */
-export const post = (path, values = {}) => call(path, { method: 'POST', body: new URLSearchParams(values) })
+/** @type {(route: string, query?: Values, timeout?: number) => Promise<any>} */
+export const get = (route, query = {}, timeout) => call('GET', route, query, { timeout })
+
+/**
+ * Sends a POST. Whatever changes something goes through act in actions.js, which reports its outcome.
+ * @type {(route: string, values?: Values, options?: Options) => Promise<any>}
+ */
+export const post = (route, values = {}, options = {}) => call('POST', route, values, options)
 
 /** @param {string} command one that may refuses */
 export const whyNot = (command) => hasRight(command) ? empty('Needs a majority', 'It returns when this node reaches a majority of the voters.')
@@ -57,12 +115,12 @@ export const copyWarning = () => login.user?.copy === true && h('div.health.warn
   h('p', {}, 'The application’s sessions are there, so they can be neither found nor revoked here until holdfast migrate switch.')))
 
 /** @param {unknown} error */
-export const failure = (error) => h('p.error', { role: 'alert' }, error instanceof Error ? error.message : String(error))
+export const failure = (error) => h('p.error', { role: 'alert' }, reasonOf(error))
 
 /**
- * Shows in an element what load returns, or why it failed.
+ * Shows in an element what load returns, or why it failed. What the element has stays meanwhile.
  * @param {Element} element
- * @param {() => Promise<import('./dom.js').Child | import('./dom.js').Child[]>} load
+ * @param {() => Promise<Child | Child[]>} load
  */
 export async function fill(element, load) {
   const turn = {}
@@ -73,6 +131,17 @@ export async function fill(element, load) {
 
 /** @type {WeakMap<Element, object>} the latest load of each element: a slow earlier one must not overwrite it */
 const turns = new WeakMap()
+
+/**
+ * Is like fill for the answer to a new question. It shows that it waits, in place of the answer to the previous one.
+ * @type {typeof fill}
+ */
+export function lookUp(element, load) {
+  render(element, waiting())
+  return fill(element, load)
+}
+
+export const waiting = () => h('div.empty.loading', { role: 'status' }, 'Waiting for the node…')
 
 /**
  * Calls update now, and then at an interval while the page is visible and the previous call has ended.
@@ -89,40 +158,4 @@ export function every(interval, signal, update) {
   const timer = setInterval(() => busy || document.hidden || call(), interval)
   signal.addEventListener('abort', () => clearInterval(timer))
   call()
-}
-
-/**
- * Opens a modal dialog.
- * @param {string} title
- * @param {...import('./dom.js').Child} children
- */
-export function dialog(title, ...children) {
-  const element = /** @type {HTMLDialogElement} */ (h('dialog', { 'aria-label': title, onclose: () => element.remove() }, h('h2', {}, title), children))
-  document.body.append(element)
-  element.showModal()
-  return element
-}
-
-/**
- * Says what an action will do, and runs it when the user agrees.
- * @param {{title: string, effect: string, verb: string, danger?: boolean, run: () => Promise<string>}} action run returns the outcome
- */
-export function ask({ title, effect, verb, danger, run }) {
-  const problem = h('div')
-  const agree = h(`button.${danger ? 'danger' : 'primary'}`, {}, verb)
-  const submit = async () => {
-    if (agree.ariaDisabled) return
-    agree.ariaDisabled = 'true'
-    try {
-      const outcome = await run()
-      opened.close() // first, or a screen reader would not announce the rest
-      part('#toast').replaceChildren(h('p', {}, outcome))
-    } catch (error) {
-      if (opened.open) render(problem, failure(error))
-      else part('#toast').replaceChildren(h('p', {}, `${verb}: ${failure(error).textContent}`))
-      agree.ariaDisabled = null
-    }
-  }
-  const opened = dialog(title, h('p', {}, effect), h('p.muted', {}, `The node logs this action as ${login.user?.user}.`), problem,
-    form('buttons', submit, button('Cancel', () => opened.close()), agree))
 }

@@ -1,8 +1,10 @@
 // @ts-check
+import { ask } from './actions.js'
 import { agentsCard } from './agents.js'
-import { ask, hasRight, may, post, whyNot } from './api.js'
+import { hasRight, may, whyNot } from './api.js'
+import { backupFacts, download } from './backup.js'
 import { chart } from './chart.js'
-import { button, bytes, card, code, count, duration, empty, h, loading, number, render, time } from './dom.js'
+import { button, bytes, card, code, count, duration, empty, h, hint, loading, number, render, time } from './dom.js'
 import { perSecond, trafficHistory } from './history.js'
 import { loadCard, memoryCard } from './load.js'
 import { historyTime, watched } from './watch.js'
@@ -26,15 +28,15 @@ export function clusterView(signal) {
     const { cluster, history } = watched
     if (!cluster) return
     render(health, verdict(cluster))
-    const hints = cluster.hints?.map((hint) => card('Hint', h('p', {}, hint)))
+    const hints = cluster.hints?.map((text) => card('Hint', h('p', {}, text)))
     render(notices, hints, cluster.migration && migrationCard(cluster.migration, cluster.at))
     render(nodes, cluster.members.map((m) => node(m, cluster.at)))
     const lost = cluster.failuresTolerated < 0 && h('li.failed', {},
       h('div', {}, h('strong', {}, 'The majority is lost'), h('p', {}, 'No leader can be elected')), h('div.when', {}, 'now'))
     render(timeline, lost || cluster.events.length
       ? h('ol.timeline', { tabindex: '0', 'aria-label': 'Events, newest first' }, lost, cluster.events.toReversed().map(change))
-      : empty('Nothing has happened yet'))
-    render(backup, scheduledBackup(cluster.members), archivedLog(cluster.members), lastBackup(cluster.members), offer('sync', 'Download a backup', download))
+      : empty('No running node knows of an event'))
+    render(backup, backupFacts(cluster.backups), offer('sync', 'Download a backup', download))
     const from = Math.max(cluster.at - historyTime, Math.min(history[0]?.at ?? Infinity, cluster.at - 30_000))
     const marks = cluster.events.filter((e) => e.kind === 'election' && e.cause !== 'start')
       .map((e) => ({ at: e.at, label: `${e.node} leads · ${duration(e.waited)}` }))
@@ -45,7 +47,7 @@ export function clusterView(signal) {
   update()
   return [health, notices, nodes,
     h('div.columns', {}, card('Throughput', throughput.element, day.throughput), card('Latency', latency.element, day.latency)),
-    h('div.columns', {}, card('Timeline', timeline), loadCard(signal)),
+    h('div.columns', {}, card('Timeline', hint('The latest elections, changes of members and slow spells that the running nodes remember.'), timeline), loadCard(signal)),
     h('div.columns', {}, memoryCard(signal), card('Backup', backup)),
     agentsCard(signal)]
 }
@@ -87,7 +89,7 @@ function node(m, now) {
   const role = m.leader ? 'leader' : m.voter ? 'follower' : 'non-voter'
   const badge = m.state === 'up' ? role : m.state
   const look = !m.up ? 'down' : m.state === 'up' ? role : 'impaired'
-  const [absence, meaning] = m.up ? ['No details yet', 'A node of an earlier release sends none.'] : absences[m.state]
+  const [absence, meaning] = m.up ? ['No details yet', 'A node of an earlier release sends none.'] : absences[m.state] ?? ['No answer']
   const facts = m.up && r && [
     ['Lag', count(m.lag, 'entry', 'entries')],
     ['Memory', bytes(r.memory) + (r.memoryLimit ? ` of ${bytes(r.memoryLimit)}` : '')],
@@ -96,7 +98,7 @@ function node(m, now) {
     ['Certificate', !r.certificate ? 'none' : r.certificate > now ? `${duration(r.certificate - now)} left` : 'expired'],
     ['Version', r.version],
   ]
-  return h(`section.card.node.${look}`, { 'aria-label': `Node ${m.id}` },
+  return h(`section.card.node.${look}`, { 'aria-label': `Node ${m.id}`, tabindex: '-1' },
     h('div.title', {}, h('h2', {}, m.id), h('span.badge', {}, badge), h('span.address', {}, m.address)),
     facts ? h('dl', {}, facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value)))) : empty(absence, meaning),
     h('div.foot', {}, h('span.muted', {}, m.self && 'Serves this page'),
@@ -151,55 +153,20 @@ function slowness(e) {
     h('div.when', {}, time(e.at), e.waited > 0 && h('p', {}, 'slow for ', h('b', {}, duration(e.waited)))))
 }
 
-/** @param {Member[]} members */
-function scheduledBackup(members) {
-  const [last] = members.flatMap((m) => m.up && m.report?.scheduled ? [m.report.scheduled] : []).sort((a, b) => b.at - a.at)
-  if (!last) return h('p.muted', {}, 'No backups are scheduled: see --backup-to.')
-  const failure = last.error && ` The last attempt failed: ${last.error}`
-  return last.at ? h('p', {}, 'Last scheduled backup: ', time(last.at), `, ${bytes(last.bytes)}, verified.${failure}`)
-    : h('p', {}, `No scheduled backup yet.${failure}`)
-}
-
-/** @param {Member[]} members */
-function archivedLog(members) {
-  const scheduled = members.find((m) => m.up && m.leader)?.report?.scheduled // only the leader knows the lag
-  if (!scheduled) return null
-  const { archive } = scheduled
-  if (!archive) return h('p.muted', {}, 'The log is not archived: see --backup-log-every.')
-  const lag = ` The archive is ${Math.round(archive.lag / 1000)} s behind${archive.error ? `: ${archive.error}` : '.'}`
-  return archive.since ? h('p', {}, 'Restorable to any moment from ', time(archive.since), ' to ', time(archive.until), `.${lag}`)
-    : h('p', {}, `The log archive is waiting for its first backup.${lag}`)
-}
-
-/** @param {Member[]} members */
-function lastBackup(members) {
-  const [last] = members.flatMap((m) => m.report?.backup ? [{ ...m.report.backup, node: m.id }] : []).sort((a, b) => b.at - a.at)
-  return last ? h('p', {}, 'Last download: ', time(last.at), `, ${bytes(last.bytes)}, from ${last.node} by user ${last.user}.`)
-    : h('p.muted', {}, 'No backup has been downloaded since the nodes started.')
-}
-
 /** @param {string} id */
 const lead = (id) => ask({
   title: `Make ${id} the leader?`, verb: 'Transfer leadership',
-  effect: `The leader hands over to ${id}. Commands wait for a moment, and no write is lost.`,
-  run: () => post('cluster/leader', { id }).then(() => `${id} leads.`),
+  effect: [`The leader hands over to ${id}. Commands wait for a moment, and no write is lost.`],
+}, {
+  name: [`Make ${id} the leader`], route: 'cluster/leader', values: { id }, options: { timeout: 40_000 }, // the node tries for 30 s
+  done: () => ({ text: `${id} leads.` }), lost: 'See which node leads, in the view Cluster or with holdfast status.',
 })
 
 /** @param {string} id */
 const forget = (id) => ask({
   title: `Remove ${id} from the cluster?`, verb: 'Remove the node', danger: true,
-  effect: `${id} stops counting towards the majority, and is refused if it returns with its data directory. Do this only if it is permanently lost.`,
-  run: () => post('cluster/forget', { id }).then(() => `${id} was removed.`),
-})
-
-const download = () => ask({
-  title: 'Download a backup?', verb: 'Download',
-  effect: 'You get all keys as an RDB file, unencrypted and with every session. Clients are served meanwhile.',
-  async run() { // by a form, so that the browser streams it to disk
-    const request = /** @type {HTMLFormElement} */ (h('form', { method: 'post', action: 'api/v1/backup', hidden: true }))
-    document.body.append(request)
-    request.submit()
-    setTimeout(() => request.remove(), 1000)
-    return 'The download was requested.'
-  },
+  effect: [`${id} stops counting towards the majority, and is refused if it returns with its data directory. Do this only if it is permanently lost.`],
+}, {
+  name: [`Remove ${id}`], route: 'cluster/forget', values: { id },
+  done: () => ({ text: `${id} was removed.` }), lost: `See whether ${id} is still a member, in the view Cluster or with holdfast status.`,
 })

@@ -1,5 +1,6 @@
 // @ts-check
 // Elements and formats. Data enters the page only as text nodes and attribute values, never as markup.
+import { timeText } from './times.js'
 
 /** @typedef {Node | string | number | false | null | undefined} Child */
 /** @typedef {Record<string, string | boolean | undefined | ((event: any) => unknown)>} Attributes */
@@ -18,8 +19,35 @@ export function h(selector, attributes = {}, ...children) {
     if (typeof value === 'function') Object.assign(element, { [name]: value })
     else if (value !== false && value !== undefined) element.setAttribute(name, value === true ? '' : value)
   }
-  for (const child of children.flat()) if (child || child === 0) element.append(typeof child === 'number' ? String(child) : child)
+  for (const child of children.flat()) if (child || child === 0) element.append(typeof child === 'object' ? child : inOrder(String(child)))
   return element
+}
+
+/**
+ * Spells out the characters that change the direction of a text. One in an error that quotes a name would reverse the sentence.
+ * @param {string} text
+ */
+const inOrder = (text) => text.replace(/\p{Bidi_Control}/gu, (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, '0')}`)
+
+/**
+ * Changes an element's content. If that removes what has the keyboard's focus, the focus stays nearby.
+ * @param {Element} element
+ * @param {() => void} change
+ */
+export function keepingFocus(element, change) {
+  const hadFocus = element.contains(document.activeElement)
+  change()
+  if (hadFocus) refocus(element)
+}
+
+/**
+ * Gives the focus, if nothing has it, to the card, dialog or view around an element.
+ * @param {Element | null | undefined} element
+ */
+function refocus(element) {
+  if (document.activeElement && document.activeElement !== document.body) return
+  const around = element?.isConnected && element.closest('[tabindex="-1"]') || part('#view')
+  if (around instanceof HTMLElement) around.focus({ preventScroll: true })
 }
 
 /**
@@ -29,27 +57,55 @@ export function h(selector, attributes = {}, ...children) {
  */
 export function render(parent, ...children) {
   const wanted = [...h('div', {}, ...children).childNodes]
+  keepingFocus(parent, () => adapt(parent, wanted))
+}
+
+/** @type {(parent: Element, wanted: ChildNode[]) => void} */
+function adapt(parent, wanted) {
   wanted.forEach((next, i) => {
     const old = parent.childNodes[i]
     if (!old) parent.append(next)
-    else if (old.nodeName !== next.nodeName) old.replaceWith(next)
+    else if (!isLike(old, next)) old.replaceWith(next)
     else if (old instanceof HTMLElement && next instanceof HTMLElement) {
       for (const name of old.getAttributeNames()) if (!next.hasAttribute(name)) old.removeAttribute(name)
       for (const { name, value } of next.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value)
       old.onclick = next.onclick
-      render(old, [...next.childNodes])
+      adapt(old, [...next.childNodes])
     } else if (old.nodeValue !== next.nodeValue) old.nodeValue = next.nodeValue
   })
   while (parent.childNodes.length > wanted.length) parent.lastChild?.remove()
 }
 
+/**
+ * Reports whether a node can be changed into another. A button with another label is another button, which must not inherit the focus.
+ * @type {(old: Node, next: Node) => boolean}
+ */
+const isLike = (old, next) => old.nodeName === next.nodeName && (old.nodeName !== 'BUTTON' || old.textContent === next.textContent)
+
 /** @param {string} selector of an element of index.html */
 export const part = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector))
 
 /** @type {(title: string, ...children: Child[]) => HTMLElement} */
-export const card = (title, ...children) => h('section.card', { 'aria-label': title }, h('h2', {}, title), children)
+export const card = (title, ...children) => h('section.card', { 'aria-label': title, tabindex: '-1' }, h('h2', {}, title), children)
 
-/** @type {(title: string, detail?: string) => HTMLElement} */
+/**
+ * Opens a modal dialog.
+ * @param {string} title
+ * @param {...Child} children
+ */
+export function dialog(title, ...children) {
+  const origin = document.activeElement?.closest('[tabindex="-1"]')
+  const onclose = () => {
+    element.remove()
+    refocus(origin) // the button that has opened it may be gone
+  }
+  const element = /** @type {HTMLDialogElement} */ (h('dialog', { 'aria-label': title, tabindex: '-1', onclose }, h('h2', {}, title), children))
+  document.body.append(element)
+  element.showModal()
+  return element
+}
+
+/** @type {(title: Child | Child[], detail?: Child | Child[]) => HTMLElement} */
 export const empty = (title, detail) => h('div.empty', {}, h('strong', {}, title), detail && h('p', {}, detail))
 
 /** @param {string} text a line that says what a card or a table shows */
@@ -57,7 +113,7 @@ export const hint = (text) => h('p.meaning', {}, text)
 
 export const loading = () => h('div.empty.loading', {}, 'Loading…')
 
-/** @type {(label: string, onclick: () => unknown, kind?: string) => HTMLElement} */
+/** @type {(label: Child | Child[], onclick: () => unknown, kind?: string) => HTMLElement} */
 export const button = (label, onclick, kind = 'plain') => h(`button.${kind}`, { type: 'button', onclick }, label)
 
 /** @type {(label: string, name: string, attributes?: Attributes) => HTMLElement} */
@@ -121,7 +177,5 @@ export function duration(ms) {
 export function time(at, precision = 'second') {
   const date = new Date(at)
   if (Number.isNaN(date.getTime())) return h('span', {}, 'in the far future') // a deadline can lie beyond JavaScript's dates
-  const day = date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })}, `
-  const clock = date.toLocaleTimeString('en', { hourCycle: 'h23' }).slice(0, precision === 'minute' ? 5 : 8)
-  return h('time', { datetime: date.toISOString(), title: date.toISOString() }, day + clock)
+  return h('time', { datetime: date.toISOString(), title: date.toISOString(), 'data-precision': precision }, timeText(date, precision))
 }

@@ -1,11 +1,14 @@
 // @ts-check
 // What the session policies find in the keys, and what their fences have done.
-import { ask, every, fill, get, may, post, whyNot } from './api.js'
+import { ask } from './actions.js'
+import { every, fill, get, lookUp, may, post, whyNot } from './api.js'
 import { endings } from './endings.js'
 import { button, card, code, empty, field, form, h, hint, loading, number, table, time } from './dom.js'
+import { nameIn, shown, shownIn, typed } from './names.js'
+import { suggestions } from './suggestions.js'
 
 /**
- * @typedef {{prefix: string, warning: string | null} & Record<string, number>} Stats
+ * @typedef {{prefix: string, warning: string | null} & Record<string, any>} Stats
  * @typedef {{at: number, handle: string, prefix: string, command: string, user: string | null, cause: string, observed: number,
  *   note?: string}} Drop
  * @typedef {{until: number, drops: string, observed: number}} Fence
@@ -42,12 +45,12 @@ export function evidence(signal) {
  */
 function polled(route, show, signal) {
   const element = h('div.stack', {}, loading())
-  let shown = ''
+  let last = ''
   every(2000, signal, async () => {
     const answer = get(route)
     const text = await answer.then(JSON.stringify, String)
-    if (text !== shown) await fill(element, () => answer.then(show))
-    shown = text
+    if (text !== last) await fill(element, () => answer.then(show))
+    last = text
   })
   return element
 }
@@ -69,53 +72,75 @@ function prefixes({ prefixes }) {
   if (!prefixes.length) return empty('No session policy is set')
   const columns = Object.keys(columnMeanings)
   const warnings = prefixes.filter((p) => p.warning).map((p) => h('div.health.warning', {}, h('div', {},
-    h('strong', {}, 'Under ', code(p.prefix || '""'), `, ${p.warning}.`),
+    h('strong', {}, 'Under ', shownIn(p, 'prefix'), `, ${p.warning}.`),
     h('p', {}, 'A revoke by user can miss them. Explain one of the keys below, or run ', code('holdfast sessions detect'), '.'))))
-  return [...warnings, table('Keys by prefix', ['Prefix', ...columns],
-    prefixes.map((p) => [code(p.prefix || '""'), ...columns.map((column) => number(p[column.toLowerCase()]))])),
+  const indexing = prefixes.filter((p) => p.indexing).map((p) => h('p.muted', {}, 'The keys under ', shownIn(p, 'prefix'), ' are being indexed, so their figures are incomplete.'))
+  return [...warnings, ...indexing, table('Keys by prefix', ['Prefix', ...columns],
+    prefixes.map((p) => [shownIn(p, 'prefix'), ...columns.map((column) => number(p[column.toLowerCase()]))])),
   h('dl.glossary', {}, columns.map((column) => h('div', {}, h('dt', {}, column), h('dd', {}, columnMeanings[column]))))]
 }
 
 /** @param {{dropped: Drop[]}} answer */
 function dropped({ dropped }) {
-  if (!dropped.length) return empty('No write has been dropped')
+  if (!dropped.length) return empty('No dropped write is recorded', 'Holdfast notices a late write only under a policy "fence", or while the user is blocked.')
   const liftable = may('session|unfence')
   /** @type {(d: Drop) => HTMLElement} */
-  const action = (d) => d.cause === 'blocked' && d.user ? lift({ user: d.user }) : lift({ handle: d.handle })
+  const action = (d) => d.cause === 'blocked' && d.user ? liftBlock(nameIn(d, 'user')) : liftFence(d.handle)
   return table('The latest dropped writes', ['Time', 'Handle', 'Prefix', 'Command', 'User', 'Cause', ...liftable ? ['Action'] : []],
-    dropped.map((d) => [time(d.at), code(d.handle), code(d.prefix || '""'), d.command, d.user ?? '–',
+    dropped.map((d) => [time(d.at), code(d.handle), shownIn(d, 'prefix'), d.command, d.user ? shownIn(d, 'user') : '–',
       causes[d.cause] + (d.observed ? ` (only observed${d.note ? `: ${d.note}` : ''})` : ''), ...liftable ? [action(d)] : []]))
 }
 
-/** @param {Record<string, string>} what a handle or a user */
-function lift(what) {
-  const noun = what.user ? 'block' : 'fence'
-  return button(`Lift the ${noun}`, () => ask({
-    title: `Lift this ${noun}?`, verb: 'Lift', danger: true,
-    effect: `A request that is still running can then log ${what.user ?? `the user of session ${what.handle}`} in again.`,
-    run: async () => (await post('sessions/unfence', what)).lifted ? `The ${noun} was lifted.` : `The ${noun} had already ended.`,
-  }))
-}
+/** @param {import('./names.js').Name} user */
+const liftBlock = (user) => lift('block', { user }, () => [shown(user)],
+  'Lifting it again is harmless, and says whether it was still in force.')
+
+/** @type {(handle: string, refresh?: () => unknown) => HTMLElement} */
+const liftFence = (handle, refresh) => lift('fence', { handle }, () => ['the user of session ', code(handle)],
+  'Explain the key to see whether it still has a fence. Lifting it again is harmless.', refresh)
+
+/**
+ * Returns the button that lifts a fence or a block.
+ * @param {string} noun
+ * @param {import('./names.js').Values} values
+ * @param {() => import('./dom.js').Child[]} whom returns whom it keeps from logging in
+ * @param {string} lost
+ * @param {() => unknown} [refresh]
+ */
+const lift = (noun, values, whom, lost, refresh) => button(`Lift the ${noun}`, () => ask({
+  title: `Lift this ${noun}?`, verb: 'Lift', danger: true, effect: ['A request that is still running can then log ', ...whom(), ' in again.'],
+}, {
+  name: [`Lift the ${noun} of `, ...whom()], route: 'sessions/unfence', values, lost, refresh,
+  done: ({ lifted }) => lifted ? { text: `The ${noun} was lifted.` } : { text: [`Nothing was lifted: no ${noun} of `, ...whom(), ' is in force.'], idle: true },
+}))
 
 function explainer() {
   const result = h('div.stack', { 'aria-live': 'polite' })
+  let refresh = () => {}
 
-  /** @param {Record<string, string>} values */
-  const explain = ({ key, db }) => fill(result, async () => {
-    /** @type {Explanation} */
-    const e = await post('sessions/explain', { key, db })
+  /** @type {(key: import('./names.js').Name, db: string, entered?: string) => void} */
+  function explain(key, db, entered = '') {
+    refresh = () => lookUp(result, async () => [
+      suggestions(entered, 'Explain', (other) => explain(other, db)),
+      ...explanation(key, await post('sessions/explain', { key, db }))])
+    refresh()
+  }
+
+  /** @type {(key: import('./names.js').Name, e: Explanation) => import('./dom.js').Child[]} */
+  function explanation(key, e) {
     const limit = e['limited-by'] ? `, by its ${e['limited-by']}` : ''
     const facts = table('How the policies interpret the key', ['Fact', 'Value'], [
+      ['Key', shown(key)],
       ['Handle', code(e.handle)],
-      ['User', e.user ?? '–'],
+      ['User', e.user ? shownIn(e, 'user') : '–'],
       ['Expires', e.expires ? h('span', {}, time(e.expires), limit) : '–'],
-      ...e.policies.map((p) => [`Policy ${p.kind}`, h('span', {}, code(p.value), ' under ', code(p.prefix || '""'))]),
+      ...e.policies.map((p) => [`Policy ${p.kind}`, h('span', {}, shownIn(p, 'value'), ' under ', shownIn(p, 'prefix'))]),
       ...e.fences.map((f) => ['Fence', h('span', {}, `${f.observed ? 'Observes' : 'Drops'} ${f.drops}, until `, time(f.until), ' ',
-        may('session|unfence') && lift({ handle: e.handle }))])])
+        may('session|unfence') && liftFence(e.handle, () => refresh()))])])
     return [h('p', {}, h('strong', {}, e.state), e.reason && `: ${e.reason}`),
       e.ended && (e.ended.length > 0 || e.state !== 'other') && h('div', {}, h('h3', {}, 'Ended sessions and dropped writes'), endings(e.ended, e['history-since'])),
       facts]
-  })
-  return [form('row', explain, field('Key', 'key', { required: true, autocomplete: 'off' }),
+  }
+  return [form('row', ({ key, db }) => explain(typed(key), db, key), field('Key', 'key', { required: true, autocomplete: 'off' }),
     field('Database', 'db', { type: 'number', min: '0', max: '255', value: '0' }), h('button.plain', {}, 'Explain')), result]
 }

@@ -1,6 +1,6 @@
 // @ts-check
 // Who causes the load, and what uses the memory.
-import { Refusal, every, fill, get, hasRight, whyNot } from './api.js'
+import { every, fill, get, hasCode, hasRight, whyNot } from './api.js'
 import { bytes, card, code, empty, h, hint, loading, number, table } from './dom.js'
 import { perSecond } from './history.js'
 
@@ -23,12 +23,14 @@ function share(part, whole) {
 export function loadCard(signal) {
   const content = h('div', {}, loading())
   every(2000, signal, () => fill(content, async () => {
-    /** @type {{users: UserRate[], missing: string[]}} */
-    const { users, missing } = await get('load')
+    /** @type {{users: UserRate[], missing: string[], confined: boolean}} */
+    const { users, missing, confined } = await get('load')
     const whole = users.reduce((sum, u) => sum + u.cost, 0)
     const rows = users.map((u) => [u.user ? code(u.user) : 'All other users',
       perSecond(u.commands), `${bytes(u.input)}/s`, `${bytes(u.output)}/s`, share(u.cost, whole)])
-    return [rows.length ? table('Load of the busiest users', ['User', 'Commands/s', 'Received', 'Sent', 'Share'], rows) : empty('No client is active'),
+    const none = confined || missing.length ? 'No load is reported' : 'No client is active'
+    return [rows.length ? table('Load of the busiest users', ['User', 'Commands/s', 'Received', 'Sent', 'Share'], rows) : empty(none),
+      confined && hint('Your ACL user sees only its own load.'),
       missing.length > 0 && hint(`Without the load at ${missing.join(', ')}, which did not report.`)]
   }))
   return card('Load by ACL user', hint('Current rates at all nodes. The share is of the estimated processor time.'), content)
@@ -38,13 +40,13 @@ export function loadCard(signal) {
 const kinds = {
   user: 'Users’ sessions', anonymous: 'Anonymous sessions', evictable: 'Anonymous sessions, evictable', other: 'Keys',
   companion: 'Companion keys of sessions', fences: 'Fences of ended sessions', 'evictable-fences': 'Fences, evictable',
-  unsampled: 'A few large keys, or functions', rest: 'Everything smaller',
+  key: 'One key', unsampled: 'Functions, or keys that the sample has missed', rest: 'Everything smaller',
 }
 
 /** @param {Share} s */
 function nameOf(s) {
   if (s.prefix) return h('span', {}, code(s.prefix), s.kind !== 'other' && h('span.muted', {}, ` ${kinds[s.kind]}`))
-  return s.kind === 'other' ? 'Keys without a common prefix' : kinds[s.kind]
+  return s.kind === 'other' ? 'Keys without a prefix that is safe to show' : kinds[s.kind]
 }
 
 /** @param {AbortSignal} signal */
@@ -52,10 +54,10 @@ export function memoryCard(signal) {
   if (!hasRight('scan')) return card('Memory by prefix', whyNot('scan'))
   const content = h('div', {}, loading())
   every(5000, signal, () => fill(content, () => get('memory').then(shares, (error) => {
-    if (error instanceof Refusal && error.code === 'NOPERM') return empty('Not permitted', 'This needs an ACL user who may list all keys.')
+    if (hasCode(error, 'NOPERM')) return empty('Not permitted', 'This needs an ACL user who may list all keys.')
     throw error
   })))
-  return card('Memory by prefix', hint('Estimated from a sample of the keys in all databases.'), content)
+  return card('Memory by prefix', hint('Estimated from the large keys, and a sample of the others, in all databases.'), content)
 }
 
 /** @param {{used: number, limit: number, shares: Share[]}} memory */

@@ -1,13 +1,15 @@
 // @ts-check
 // The policies in force, and the presets that are offered while there is none.
-import { ask, fill, get, may, post } from './api.js'
+import { ask } from './actions.js'
+import { fill, get, may } from './api.js'
 import { button, choice, code, count, empty, field, form, h, loading, number } from './dom.js'
+import { nameIn, shown, shownIn, textOf, typed } from './names.js'
 
 /**
  * @typedef {{prefix: string, kind: string, value: string}} Policy
  * @typedef {{code: string, text: string}} Issue
  * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number,
- *   guest: string, shape: string, blocked: boolean, issues: Issue[]}} Framework
+ *   guest: string, shape: string, command?: string, issues: Issue[]}} Framework
  */
 
 /** @type {Record<string, string>} what each kind of policy means */
@@ -43,14 +45,8 @@ const losses = {
 /** @type {(p: Policy) => boolean} */
 const concernsSessions = (p) => !['touch', 'evict', 'accept'].includes(p.kind)
 
-/** @type {(prefix: string) => string} */
-const keysOf = (prefix) => prefix ? `Keys under ${prefix}` : 'All keys'
-
-/**
- * The route takes an empty prefix for the preset's own, which is right only for Koa.
- * @param {Framework} f
- */
-const hasPresetRoute = (f) => f.prefix !== '' || f.name === 'koa'
+/** @type {(prefix: import('./names.js').Name) => import('./dom.js').Child[]} */
+const keysOf = (prefix) => prefix.encoded ? ['keys under ', shown(prefix)] : ['all keys']
 
 /** @type {(issues: Issue[]) => HTMLElement[]} */
 const listed = (issues) => issues.map((issue) => h('p', {}, issue.text))
@@ -59,8 +55,11 @@ const listed = (issues) => issues.map((issue) => h('p', {}, issue.text))
 export function policies(offer) {
   const list = h('div', {}, loading())
 
-  /** @type {(path: string, values: Record<string, string>) => Promise<string>} */
-  const change = (path, values) => post(path, values).then(update).then(() => 'The policies were changed.')
+  /** @type {(name: import('./dom.js').Child[], route: string, values: import('./names.js').Values) => import('./actions.js').Action} */
+  const change = (name, route, values) => ({
+    name, route, values, refresh: update, lost: 'See what is in force, under Policies or with POLICY LIST.',
+    done: ({ deleted }) => deleted === 0 ? { text: 'Nothing was deleted: this policy is not set.', idle: true } : { text: 'The policies were changed.' },
+  })
 
   const update = () => fill(list, async () => {
     /** @type {Policy[]} */
@@ -72,43 +71,45 @@ export function policies(offer) {
 
   /** @param {Policy} p */
   const item = (p) => h('li', {},
-    h('div', {}, code(p.prefix || '""'), ' ', h('strong', {}, p.kind), ' ', code(p.value), h('p.meaning', {}, meaningOf(p))),
-    may('policy|del') && h('button.plain', { type: 'button', 'aria-label': `Delete ${p.kind} of ${p.prefix || 'all keys'}`, onclick: () => remove(p) }, 'Delete'))
+    h('div', {}, shownIn(p, 'prefix'), ' ', h('strong', {}, p.kind), ' ', shownIn(p, 'value'), h('p.meaning', {}, meaningOf(p))),
+    may('policy|del') && h('button.plain', {
+      type: 'button', 'aria-label': `Delete ${p.kind} of ${p.prefix ? textOf(nameIn(p, 'prefix')) : 'all keys'}`, onclick: () => remove(nameIn(p, 'prefix'), p.kind),
+    }, 'Delete'))
 
-  /** @param {Policy} p */
-  const remove = ({ prefix, kind }) => ask({
+  /** @type {(prefix: import('./names.js').Name, kind: string) => void} */
+  const remove = (prefix, kind) => ask({
     title: 'Delete this policy?', verb: 'Delete the policy', danger: true,
-    effect: `${keysOf(prefix)} lose their ${kind} policy, in all databases. ${losses[kind] ?? ''}`,
-    run: () => change('policies/delete', { prefix, kind }),
-  })
+    effect: ['In all databases, ', ...keysOf(prefix), ` lose their ${kind} policy. ${losses[kind] ?? ''}`],
+  }, change([`Delete the ${kind} policy of `, ...keysOf(prefix)], 'policies/delete', { prefix, kind }))
 
   /** @param {Framework} f */
-  const usePreset = (f) => ask({
-    title: `Use the ${f.name} preset?`, verb: 'Set the policies',
-    effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`
-      + (f.guest ? ` The user ${f.guest} counts as a guest.` : ''),
-    run: () => change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path, guest: f.guest, shape: f.shape }),
-  })
+  function usePreset(f) {
+    const values = Object.fromEntries(['name', 'prefix', 'path', 'guest', 'shape'].map((field) => [field, nameIn(f, field)]))
+    ask({
+      title: `Use the ${f.name} preset?`, verb: 'Set the policies',
+      effect: ['The sessions among ', ...keysOf(values.prefix), ' are indexed by user, and a late write can no longer undo a logout. No session ends. ',
+        ...f.guest ? ['The user ', shown(values.guest), ' counts as a guest. '] : [], 'The node runs ', code(f.command ?? ''), '.'],
+    }, change([`Use the ${f.name} preset for `, ...keysOf(values.prefix)], 'policies/preset', { ...values, planned: '1' }))
+  }
 
   /** @param {Framework} f */
   const planned = (f) => h('div.health.info', {},
     h('div', {}, h('strong', {}, `These look like ${f.name === 'unknown' ? '' : f.name} sessions.`),
-      h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
-        !f.blocked && (hasPresetRoute(f) ? 'The preset lets you find and revoke them.' : 'holdfast sessions detect --apply sets their preset.')),
+      h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, shownIn(f, 'prefix'), `, ${number(f.users)} with a user. `,
+        f.command && 'The preset lets you find and revoke them.'),
       listed(f.issues)),
-    !f.blocked && hasPresetRoute(f) && may('policy|preset') && button('Use the preset', () => usePreset(f), 'primary'))
+    f.command && may('policy|preset') && button('Use the preset', () => usePreset(f), 'primary'))
 
   /** @param {{frameworks: Framework[], issues: Issue[]}} plan */
   const detected = ({ frameworks, issues }) => [...frameworks.map(planned), issues.length > 0 && h('div.health.info', {},
     h('div', {}, h('strong', {}, 'No session policy is set.'), listed(issues)))]
 
   /** @param {Record<string, string>} values */
-  const set = (values) => ask({
+  const set = ({ prefix, kind, value }) => ask({
     title: 'Set this policy?', verb: 'Change the policy',
-    effect: `${keysOf(values.prefix)} get ${values.kind} ${values.value}, in all databases. ${meanings[values.kind]}`
-      + (['lifetime', 'idle', 'cap'].includes(values.kind) ? ' Existing sessions beyond the limit end.' : ''),
-    run: () => change('policies', values),
-  })
+    effect: ['In all databases, ', ...keysOf(typed(prefix)), ` get ${kind} `, shown(typed(value)), `. ${meanings[kind]}`,
+      ['lifetime', 'idle', 'cap'].includes(kind) && ' Existing sessions beyond the limit end.'],
+  }, change([`Set the ${kind} policy of `, ...keysOf(typed(prefix))], 'policies', { prefix, kind, value }))
   update()
   return [list, may('policy|set') && form('row', set, field('Prefix', 'prefix', { placeholder: 'sess:' }),
     choice('Kind', 'kind', Object.keys(meanings)), field('Value', 'value', { required: true }), h('button.plain', {}, 'Set policy'))]
