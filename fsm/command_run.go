@@ -114,6 +114,7 @@ func (tx *Tx) commit() {
 		tx.m.rollback.settle()
 	case !tx.readOnly:
 		tx.m.rollback.end()
+		tx.settle(Kept)
 	}
 }
 
@@ -131,4 +132,5 @@ func (tx *Tx) rollback(b before) {
 	m.changes, m.allChanged = m.changes[:b.changes], b.allChanged
 	m.authors = m.authors[:b.changes]
 	m.expired, m.expiredFields = b.expired, b.expiredFields
+	tx.settle(RolledBack)
 }

@@ -63,7 +63,7 @@ func functionLoadCommand(tx *Tx, args [][]byte) (Reply, error) {
 		}
 	}
 	source := string(args[len(args)-1])
-	name, err := libraryName(source)
+	name, err := LibraryName(source)
 	if err != nil {
 		return nil, err
 	}

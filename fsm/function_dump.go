@@ -86,7 +86,7 @@ func (tx *Tx) readFunctions(dump []byte) (libraries []*library, err error) {
 		if err != nil {
 			return nil, NewError("ERR", "Failed loading library payload")
 		}
-		name, err := libraryName(string(source))
+		name, err := LibraryName(string(source))
 		if err == nil && names[name] {
 			err = errLibraryExists("'" + name + "'")
 		}
@@ -158,7 +158,7 @@ type functionReader struct {
 // add adds the library with the given source. If the file does not list the library's functions in an AUX field, as
 // with a file that Redis wrote, add runs the library to learn them.
 func (r *functionReader) add(source []byte) error {
-	name, err := libraryName(string(source))
+	name, err := LibraryName(string(source))
 	l := r.registered[name]
 	if l != nil {
 		l.source, l.hash = string(source), scriptHash(source)

@@ -10,8 +10,8 @@ import (
 
 const errFunctionName = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
 
-// libraryName returns the name in the first line of a library: "#!lua name=sessions".
-func libraryName(source string) (string, error) {
+// LibraryName returns the name in the first line of a library: "#!lua name=sessions".
+func LibraryName(source string) (string, error) {
 	refuse := func(format string, args ...any) (string, error) {
 		return "", NewError("ERR", fmt.Sprintf(format, args...))
 	}

@@ -51,6 +51,7 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 		b.Append(reply)
 	}
 	tx.m.rollback.end()
+	tx.settle(Kept)
 	tx.replied += others
 	return b.Reply()
 }

@@ -67,7 +67,7 @@ func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 			}
 			return nil
 		}, library: func(source []byte) error {
-			name, err := libraryName(string(source))
+			name, err := LibraryName(string(source))
 			if err == nil && !yield(DumpedKey{Key: []byte(name), Library: source}, nil) {
 				err = errStopIteration
 			}

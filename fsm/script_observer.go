@@ -26,6 +26,29 @@ type senderWatcher interface {
 	SentBy(user, client string)
 }
 
+// settledWatcher is an optional interface of a ScriptWatcher. A script's end does not decide whether its changes last,
+// because a later command of its transaction can still roll them back. The watcher of a request's last script is told once
+// that is decided, for all of the request's scripts.
+type settledWatcher interface {
+	Settled(how Settlement)
+}
+
+// Settlement is what has become of the changes of a request's scripts.
+type Settlement uint8
+
+const (
+	Kept         Settlement = iota // they are in force
+	RolledBack                     // they are undone
+	ToBeRepeated                   // they are undone, and the sender is about to repeat the request: see Counting
+)
+
+// stagedWatcher is an optional interface of a ScriptWatcher. It is told of the commands of a staged transaction and of the
+// reply to its EXEC, which only the keyspace sees together.
+type stagedWatcher interface {
+	senderWatcher
+	RanStaged(calls []Call, reply Reply)
+}
+
 // watchedCall runs a command like scriptRun.call, and reports it to the run's ScriptWatcher if there is one.
 func (r *scriptRun) watchedCall(args [][]byte) (Reply, error) {
 	if r.watcher == nil {
@@ -45,6 +68,33 @@ func (r *scriptRun) watch() {
 	}
 	if w, ok := r.watcher.(senderWatcher); ok {
 		w.SentBy(r.tx.author, r.tx.client)
+	}
+	if w, ok := r.watcher.(settledWatcher); ok && !r.tx.readOnly {
+		r.tx.unsettled = w
+	}
+}
+
+// settle tells the watcher of the current request's scripts, if there is one, what has become of their changes.
+func (tx *Tx) settle(how Settlement) {
+	w := tx.unsettled
+	if w == nil {
+		return
+	}
+	if how == RolledBack && tx.counting.undone {
+		how = ToBeRepeated
+	}
+	tx.unsettled = nil
+	w.Settled(how)
+}
+
+// reportStaged shows a watcher the staged transaction whose final step has got the given reply.
+func (tx *Tx) reportStaged(calls []Call, reply Reply) {
+	if tx.m.OnScript == nil {
+		return
+	}
+	if w, ok := tx.m.OnScript(tx.incarnation).(stagedWatcher); ok {
+		w.SentBy(tx.author, tx.client)
+		w.RanStaged(calls, reply)
 	}
 }
 

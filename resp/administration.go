@@ -53,6 +53,7 @@ func changeEverywhere(c *conn, args [][]byte) (fsm.Reply, error) {
 	case reply[0] == '*': // an array is the reply to configSet's transaction, whose commands cannot fail individually
 		reply = fsm.OK
 	}
+	c.auditing.committed = reply
 	if c.server.role.settle(c) != nil {
 		return nil, errUnfinished
 	}

@@ -38,8 +38,7 @@ func (c *conn) originFor(reported string) origin {
 
 // auditSetting records that this node has committed the value of one of its flags for the whole cluster.
 func (s *Server) auditSetting(parameter string) {
-	details := []slog.Attr{slog.String("parameter", parameter)}
-	s.audit.Record(audit.Event{Source: audit.NodeStart, Action: "config|set", User: audit.Unknown, Client: s.placement.self, Outcome: audit.OK, Details: details})
+	audit.Write(s.log, audit.OfSetting(s.placement.self, "config|set", slog.String("parameter", parameter)))
 }
 
 // plainAddress makes the address that an agent has reported harmless to a log.
@@ -53,21 +52,38 @@ func plainAddress(address string) string {
 	}, address[:min(len(address), maxBytes)])
 }
 
-// auditEvent returns the event for a call that was answered with reply. ok is false if the call is not audited.
-func auditEvent(from origin, r *row, call fsm.Call, reply fsm.Reply) (e audit.Event, ok bool) {
-	rule := r.audit
-	if rule == nil || rule.applies != nil && !rule.applies(call.Args) {
+// action is a call of a command with its reply.
+type action struct {
+	from  origin
+	row   *row
+	call  fsm.Call
+	reply fsm.Reply
+	notes []slog.Attr // details that do not come from the call
+}
+
+// event returns the action's event. ok is false if the call is not audited.
+func (a *action) event() (e audit.Event, ok bool) {
+	rule, args := a.row.audit, a.call.Args
+	if rule == nil || rule.applies != nil && !rule.applies(args) {
 		return e, false
 	}
-	e = from.event(r.full, outcomeOf(reply))
+	e = a.from.event(a.row.full, audit.OK)
+	if a.reply.IsError() {
+		e.Fail(string(a.reply[1:]))
+	}
 	e.Class = rule.class
-	if r.full == "acl|log" && resetsACLLog(call.Args) {
-		e.Class = audit.Change
+	if a.row.full == "acl|log" && resetsACLLog(args) {
+		e.Class = audit.Routine
 	}
 	// The arguments of a refused command may be anything, such as a misplaced password.
-	if rule.details != nil && e.MayHaveRun() && r.Accepts(len(call.Args)) {
-		e.Details = rule.details(call, reply)
+	if e.MayHaveRun() && a.row.Accepts(len(args)) {
+		e.Arguments = audit.FingerprintOf(args...)
+		e.NoEffect = rule.hasNoEffect(args, a.reply)
+		if rule.details != nil {
+			e.Details = rule.details(a.call, a.reply)
+		}
 	}
+	e.Details = append(e.Details, a.notes...)
 	return e, true
 }
 
@@ -75,18 +91,17 @@ func (o origin) event(action, outcome string) audit.Event {
 	return audit.Event{Action: action, User: o.user, Client: o.client, Agent: o.agent, Outcome: outcome}
 }
 
-// outcomeOf returns the audit.Event.Outcome for a reply. It leaves out an error's text, which may quote the arguments.
-func outcomeOf(reply fsm.Reply) string {
+// record adds an action to the audit trail, at once or, if it continues as a job, when that has ended.
+func (s *Server) record(a action) {
+	e, ok := a.event()
 	switch {
-	case reply.IsError():
-		code, _, _ := strings.Cut(strings.TrimSpace(string(reply[1:])), " ")
-		return code
-	case startsJob(reply):
-		return audit.Started
-	case string(reply) == string(queued):
-		return audit.Queued
+	case !ok:
+	case a.row.Container == "SESSION" && startsJob(a.reply):
+		poll, _ := fsm.PollJob(a.call.Args, a.reply)
+		s.auditJob(a, poll)
+	default:
+		s.audit.Record(e)
 	}
-	return audit.OK
 }
 
 // startsJob reports whether the reply says that a revoke continues as a job.
@@ -95,13 +110,41 @@ func startsJob(reply fsm.Reply) bool {
 	return poll != nil
 }
 
+// auditing is what a connection knows about the audited commands that it is running.
+type auditing struct {
+	// running is set at a node, whose writes then outlast the connection by outcomeGrace, to learn their outcome.
+	running bool
+	// committed is the reply from the log to the current command of this package. It says more than an UNCERTAIN from the
+	// wait that follows.
+	committed fsm.Reply
+	// beforeJobs is like committed for the current part of a batch, if that has a revoke.
+	beforeJobs []fsm.Reply
+}
+
+// inBatch returns the reply for the audit trail to a command of a batch's current part, given the client's.
+func (a *auditing) inBatch(i int, reply fsm.Reply) fsm.Reply {
+	if i < len(a.beforeJobs) {
+		return bestKnown(reply, a.beforeJobs[i])
+	}
+	return reply
+}
+
+// beginAudited is called before audited commands run. The caller must call endAudited afterwards.
+func (c *conn) beginAudited() { c.auditing = auditing{running: !c.server.isAgent()} }
+func (c *conn) endAudited()   { c.auditing = auditing{} }
+
+// bestKnown returns the reply for the audit trail, given the client's and the one from the log, which may be nil.
+func bestKnown(reply, committed fsm.Reply) fsm.Reply {
+	if committed != nil && errcode.InReply(reply, audit.Uncertain) {
+		return committed
+	}
+	return reply
+}
+
 // auditRefused records a command that this server has refused to run. r is nil if the command is unknown.
 func (c *conn) auditRefused(r *row, args [][]byte, err error) {
-	if r == nil || r.audit == nil || c.isConsole() {
-		return
-	}
-	if e, ok := auditEvent(c.origin(), r, c.callOf(args), errorReply(err)); ok {
-		c.server.audit.Record(e)
+	if r != nil && r.isAudited() && !c.isConsole() {
+		c.server.record(action{from: c.origin(), row: r, call: c.callOf(args), reply: errorReply(err)})
 	}
 }
 
@@ -110,17 +153,15 @@ func (c *conn) auditAnswered(r *row, call fsm.Call, reply fsm.Reply) {
 	if r.audit == nil || r.audit.recordsItself && !reply.IsError() || c.isConsole() {
 		return
 	}
-	e, ok := auditEvent(c.origin(), r, call, reply)
-	if !ok {
+	a := action{from: c.origin(), row: r, call: call, reply: reply}
+	if !c.forwardsToNode(r) {
+		c.server.record(a)
 		return
 	}
-	if c.forwardsToNode(r) {
-		if e.Outcome != audit.Uncertain && e.Outcome != "CLUSTERDOWN" {
-			return
-		}
+	if e, ok := a.event(); ok && (e.Outcome == audit.Uncertain || e.Outcome == "CLUSTERDOWN") {
 		e.Details = nil // no node is known to have validated the arguments
+		c.server.audit.Record(e)
 	}
-	c.server.audit.Record(e)
 }
 
 // auditDump records a SYNC, or with position a PSYNC, before the first key leaves, because a dump can take minutes.

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ func (c *conn) clientOf(rows ...*row) string {
 	if !needed {
 		return ""
 	}
+	c.server.noteScript()
 	return c.address()
 }
 
@@ -47,6 +49,7 @@ func (c *conn) nameClientInLog(request *fsm.Request, rows []*row) {
 	request.Client = ""
 	mayRunScript := request.Stage.Number != 0 || slices.ContainsFunc(rows, (*row).runsScript)
 	if mayRunScript && c.logsClients() {
+		c.server.noteScript()
 		request.Client = c.originFor(reported).client + viaAgent + c.address()
 	}
 }
@@ -65,7 +68,8 @@ type auditedRequest struct {
 }
 
 // auditWrites records the audited requests of an agent's batch, given the answer to the batch or the error in its place.
-// It skips those that have not run and that the agent sends again.
+// It skips those that have not run and that the agent sends again. The commands of a staged transaction are recorded
+// here only if their part is refused, and otherwise by scriptObserver.RanStaged.
 func (c *conn) auditWrites(w *agentWrites, replies []fsm.Reply, err error) {
 	if errcode.Has(err, "CLUSTERDOWN", "FORGOTTEN") {
 		return
@@ -76,12 +80,14 @@ func (c *conn) auditWrites(w *agentWrites, replies []fsm.Reply, err error) {
 		switch {
 		case w.refusals[i] != nil && (err != nil || w.answered[i] != nil):
 			reply = errorReply(w.refusals[i])
+		case err != nil && request.Stage.Number != 0:
+			continue
 		case err != nil:
 			reply = errorReply(err)
 		case i >= len(replies) || w.outcomes[i] == fsm.FateDeferred || w.outcomes[i] == fsm.FateReplaced:
 			continue
 		case request.Stage.Number != 0 && !replies[i].IsError():
-			reply = queued
+			continue
 		default:
 			reply = replies[i]
 		}
@@ -97,16 +103,36 @@ func (c *conn) auditRequest(request fsm.Request, reply fsm.Reply, w *agentWrites
 	for i, reply := range replies {
 		call := request.Calls[i]
 		r, err := c.server.table.lookup(call.Args)
-		if err != nil {
+		if err != nil || !r.isAudited() {
 			continue
 		}
-		e, ok := auditEvent(c.originFor(request.Client), r, call, reply)
-		if !ok {
-			continue
-		}
+		a := action{from: c.originFor(request.Client), row: r, call: call, reply: reply}
 		if w.Again {
-			e.Details = append(e.Details, slog.Bool("resent", true))
+			a.notes = []slog.Attr{slog.Bool("resent", true)}
 		}
-		c.server.audit.Record(e)
+		if job := polledJob(call.Args); job != 0 && r.Container == "SESSION" {
+			c.server.auditPolledJob(a, job)
+			continue
+		}
+		c.server.record(a)
+	}
+}
+
+func (s *Server) noteScript() {
+	if !s.sentScripts.Load() { // a store for each script would make the processors contend
+		s.sentScripts.Store(true)
+	}
+}
+
+// awaitScripts waits until this node has applied the writes that it has answered. A follower may answer a script from the
+// leader's reply, and records the script's commands only when it runs them itself.
+func (s *Server) awaitScripts(ctx context.Context) {
+	if s.isAgent() || !s.sentScripts.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, outcomeGrace)
+	defer cancel()
+	if err := s.node.AwaitChanged(ctx); err != nil {
+		s.log.Warn("stopping before the last writes are applied; the audit trail may lack commands of their scripts", "error", err)
 	}
 }

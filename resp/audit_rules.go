@@ -19,6 +19,8 @@ type auditRule struct {
 	applies func(args [][]byte) bool
 	// details returns what the line says about the arguments of a call that has or may have run; it may be nil.
 	details func(call fsm.Call, reply fsm.Reply) []slog.Attr
+	// actsAnyway reports whether a command line changes something even if its reply is 0; nil means that none does.
+	actsAnyway func(args [][]byte) bool
 	// recordsItself means that the handler records the command, unless it returns an error.
 	recordsItself bool
 }
@@ -26,51 +28,65 @@ type auditRule struct {
 // auditRules has the commands that change the cluster or a server, that destroy keys or sessions wholesale, or that read
 // passwords or the keys of other clients. TestEveryCommandIsAudited in test/e2e has the reasons for leaving the others out.
 var auditRules = map[string]*auditRule{
-	"acl|deluser":       {details: userNamesAs("names")},
+	"acl|deluser":       {class: audit.Change, details: userNamesAs("names")},
 	"acl|getuser":       {class: audit.Poll, details: userNamesAs("name")},
 	"acl|list":          {class: audit.Poll},
-	"acl|load":          {},
+	"acl|load":          {class: audit.Change},
 	"acl|log":           {class: audit.Poll, details: wordsAs("option")},
 	"acl|save":          {},
-	"acl|setuser":       {details: aclRuleDetails},
+	"acl|setuser":       {class: audit.Change, details: aclRuleDetails},
 	"bgsave":            {},
-	"client|kill":       {details: wordsAs("filter")},
+	"client|kill":       {details: wordsAs("filter"), actsAnyway: hasWord("USER")},
 	"client|pause":      {details: wordsAs("options")},
 	"client|unblock":    {details: wordsAs("options")},
 	"client|unpause":    {},
-	"cluster|failover":  {details: wordsAs("option")},
-	"cluster|forget":    {details: wordsAs("id")},
+	"cluster|failover":  {class: audit.Change, details: wordsAs("option")},
+	"cluster|forget":    {class: audit.Change, details: wordsAs("id")},
 	"cluster|meet":      {},
 	"config|get":        {class: audit.Poll, applies: readsPassword},
 	"config|resetstat":  {},
 	"config|rewrite":    {},
-	"config|set":        {details: settingDetails},
+	"config|set":        {class: audit.Change, details: settingDetails},
 	"debug":             {details: func(call fsm.Call, _ fsm.Reply) []slog.Attr { return textDetail("subcommand", call.Args[1]) }},
 	"flushall":          {},
 	"flushdb":           {details: func(call fsm.Call, _ fsm.Reply) []slog.Attr { return []slog.Attr{slog.Int("db", int(call.DB))} }},
-	"function|delete":   {class: audit.Revoke, details: wordsAs("library")},
+	"function|delete":   {details: wordsAs("library")},
 	"function|flush":    {},
-	"function|load":     {},
+	"function|load":     {details: libraryDetails},
 	"function|restore":  {},
 	"latency|reset":     {},
 	"migration|changes": {class: audit.Poll},
-	"migration|fence":   {},
-	"migration|set":     {details: migrationDetails},
+	"migration|fence":   {class: audit.Change},
+	"migration|set":     {class: audit.Change, details: migrationDetails},
 	"monitor":           {},
-	"policy|del":        {details: wordsAs("policy")},
-	"policy|preset":     {details: wordsAs("preset")},
-	"policy|set":        {details: wordsAs("policy")},
+	"policy|del":        {class: audit.Change, details: wordsAs("policy")},
+	"policy|preset":     {class: audit.Change, details: wordsAs("preset")},
+	"policy|set":        {class: audit.Change, details: wordsAs("policy")},
 	"psync":             {recordsItself: true},
 	"save":              {},
 	"script|flush":      {},
-	"session|revoke":    {class: audit.Revoke, applies: startsRevoke, details: sessionDetails},
-	"session|revokeall": {applies: startsRevoke, details: sessionDetails},
+	"session|revoke":    {applies: startsRevoke, details: sessionDetails, actsAnyway: hasWord("BLOCK")},
+	"session|revokeall": {class: audit.Change, applies: startsRevoke, details: sessionDetails},
 	"session|unfence":   {details: sessionDetails},
-	"shutdown":          {},
+	"shutdown":          {class: audit.Change},
 	"slowlog|get":       {class: audit.Poll},
 	"slowlog|reset":     {},
 	"swapdb":            {details: func(call fsm.Call, _ fsm.Reply) []slog.Attr { return textDetail("dbs", call.Args[1:]...) }},
 	"sync":              {recordsItself: true},
+}
+
+// hasNoEffect reports whether a command has found nothing to change. Every audited command whose reply is a number counts
+// what it has changed.
+func (r *auditRule) hasNoEffect(args [][]byte, reply fsm.Reply) bool {
+	count, isCounted := countIn(reply)
+	return isCounted && count == 0 && (r.actsAnyway == nil || !r.actsAnyway(args))
+}
+
+// hasWord returns a function that reports whether the arguments of a subcommand include a word, in any case.
+func hasWord(word string) func(args [][]byte) bool {
+	return func(args [][]byte) bool {
+		return slices.ContainsFunc(args[2:], func(arg []byte) bool { return strings.EqualFold(string(arg), word) })
+	}
 }
 
 // readsPassword reports whether a CONFIG GET names a secret parameter. Many clients read other parameters whenever they
@@ -85,13 +101,7 @@ func readsPassword(args [][]byte) bool {
 }
 
 // startsRevoke reports whether a revoke is more than an agent's question for the result of a job: see fsm.PollJob.
-func startsRevoke(args [][]byte) bool {
-	if len(args) != 4 || string(args[2]) != "JOB" {
-		return true
-	}
-	job, ok := fsm.ParseInt(args[3])
-	return !ok || job == 0
-}
+func startsRevoke(args [][]byte) bool { return polledJob(args) == 0 }
 
 // maxDetailBytes is how much of a detail an audit line keeps.
 const maxDetailBytes = 4096
@@ -124,6 +134,14 @@ func settingDetails(call fsm.Call, _ fsm.Reply) []slog.Attr {
 		words = append(words, pair...)
 	}
 	return textDetail("settings", words...)
+}
+
+func libraryDetails(call fsm.Call, _ fsm.Reply) []slog.Attr {
+	name, err := fsm.LibraryName(string(call.Args[len(call.Args)-1]))
+	if err != nil {
+		return nil
+	}
+	return textDetail("library", name)
 }
 
 func migrationDetails(call fsm.Call, _ fsm.Reply) []slog.Attr {
@@ -188,7 +206,7 @@ func sessionDetails(call fsm.Call, reply fsm.Reply) (details []slog.Attr) {
 		details = append(details, textDetail(option, value)...)
 	}
 	if isFinal {
-		details = append(details, slog.Int64("affected", count))
+		details = append(details, slog.Int64(audit.Affected, count))
 	}
 	return details
 }

@@ -32,7 +32,8 @@ func TestAuditRulesTakeAnyArguments(t *testing.T) {
 			for range dice.IntN(6) {
 				call.Args = append(call.Args, []byte(words[dice.IntN(len(words))]))
 			}
-			e, _ := auditEvent(origin{}, table.byFullName([]byte(name)), call, replies[dice.IntN(len(replies))])
+			a := action{row: table.byFullName([]byte(name)), call: call, reply: replies[dice.IntN(len(replies))]}
+			e, _ := a.event()
 			for _, detail := range e.Details {
 				if len(detail.Value.String()) > maxDetailBytes+100 {
 					t.Errorf("%s: the detail %s has %d bytes", name, detail.Key, len(detail.Value.String()))

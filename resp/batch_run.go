@@ -35,6 +35,10 @@ func (c *conn) runInParts(b *batch) {
 	for i := range b.calls {
 		b.calls[i].Memory = memory
 	}
+	if slices.ContainsFunc(b.rows, (*row).isAudited) {
+		c.beginAudited()
+		defer c.endAudited()
+	}
 	group := b.requests()
 	for b.replied < len(b.rows) && !c.isClosing() { // once the connection is closing, nobody would see further replies
 		part, ok := c.waitForPause(b.rows[b.replied:], group[b.replied:])
@@ -50,6 +54,7 @@ func (c *conn) runInParts(b *batch) {
 		start := time.Now()
 		replies, err := c.callWithPermit(b, part)
 		if b.jobs {
+			c.auditing.beforeJobs = slices.Clone(replies)
 			b.awaitJobs(c.ctx, replies, c.writeRequest)
 		}
 		c.awaitInvalidations(part...)
@@ -130,7 +135,7 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 				ran++
 			}
 			if row.isAudited() {
-				c.auditAnswered(row, calls[i], reply)
+				c.auditAnswered(row, calls[i], c.auditing.inBatch(i, reply))
 			}
 			c.out.send(reply)
 			b.replied++
@@ -237,6 +242,11 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 // the connection is closed after the reply, so that no later command runs behind the failed write.
 func (c *conn) writeGroup(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 	c.awaitFilter()
+	if c.auditing.running && ctx.Err() == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = withGrace(ctx)
+		defer cancel()
+	}
 	group = c.subs.recordOwnRequests(group)
 	replies, err := c.writeCounting(ctx, group)
 	if err != nil && context.Cause(ctx) == io.EOF {

@@ -160,6 +160,7 @@ func (s *Server) raiseParameter() (done bool, err error) {
 	stored, err := s.commitOwn(call)
 	if stored {
 		s.log.Info("setting stored in the cluster", "name", name, "value", value)
+		s.auditSetting(name)
 	}
 	return false, err
 }

@@ -159,6 +159,10 @@ func (c *conn) runLocal(r *row, args [][]byte) {
 
 // call runs the handler of a row, and adds the call to the statistics.
 func (c *conn) call(r *row, args [][]byte) (reply fsm.Reply, took time.Duration) {
+	if r.isAudited() {
+		c.beginAudited()
+		defer c.endAudited()
+	}
 	start := time.Now()
 	err := c.refuseProbe(r, args)
 	if err == nil {
@@ -175,6 +179,6 @@ func (c *conn) call(r *row, args [][]byte) (reply fsm.Reply, took time.Duration)
 	}
 	took = time.Since(start)
 	r.stats.count(reply, took)
-	c.auditAnswered(r, c.callOf(args), reply)
+	c.auditAnswered(r, c.callOf(args), bestKnown(reply, c.auditing.committed))
 	return reply, took
 }

@@ -70,7 +70,6 @@ type barrier struct {
 // one in WAIT or one that does not read, while it serves the others. That wait and the shutdown each last no longer
 // than timeout. The returned connections are valid even if there is an error.
 func (s *Server) Detach(timeout time.Duration) ([]Detached, error) {
-	defer s.audit.Flush()
 	s.detacher.on.Store(true)
 	s.awaitSlowClients(time.Now().Add(timeout))
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)

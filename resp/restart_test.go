@@ -16,7 +16,7 @@ func TestRestartCoversConnection(t *testing.T) {
 	const (
 		saved    = "socket profile ahead waits in out multi watch locks db readOnly usesScripts listener"
 		excluded = "login subs redirectTarget replconf" // see isDetachable
-		empty    = "batch inflight executing reached missedBarrier detached"
+		empty    = "batch inflight executing auditing reached missedBarrier detached"
 		relearnt = "server throttle largeInput traffic databases publishWindow parking listing"
 		ofNodes  = "agent maintenance namedMaster"
 	)

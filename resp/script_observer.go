@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/internal/audit"
 )
 
 // scriptObserver shows the commands that a script calls to monitors and the slow log, and counts them in the
@@ -21,30 +20,48 @@ type scriptObserver struct {
 	began    time.Time
 	failure  fsm.Reply // error reply of the script's last command that failed
 
-	from    origin
-	audited []audit.Event // recorded when the script ends, because a script that hits a limit is rolled back
+	from origin
 }
-
-// maxHeldEvents is how many audited commands of a script wait for its end. Further ones are recorded at once.
-const maxHeldEvents = 1000
 
 // SentBy learns who has sent the script.
 func (w *scriptObserver) SentBy(user, client string) { w.from = scriptOrigin(user, client) }
 
+// noteAudited holds the event of an audited command until Settled.
 func (w *scriptObserver) noteAudited(call fsm.Call, reply fsm.Reply) {
-	e, ok := auditEvent(w.from, w.row, call, reply)
+	a := action{from: w.from, row: w.row, call: call, reply: reply, notes: []slog.Attr{slog.Bool("script", true)}}
+	e, ok := a.event()
 	if !ok || w.from.client == "" && !e.MayHaveRun() { // a read-only script names no client, and can run no such command
 		return
 	}
 	if w.deniedTo != "" {
 		e.Outcome = "NOPERM" // a script gets its denials with the code ERR
 	}
-	e.Details = append(e.Details, slog.Bool("script", true))
-	if len(w.audited) == maxHeldEvents {
-		w.s.audit.Record(e)
+	w.s.scriptEvents.Add(e)
+}
+
+// Settled records the audited commands of the request's scripts. Requests are applied one at a time, so all events that
+// the server holds are theirs.
+func (w *scriptObserver) Settled(how fsm.Settlement) {
+	defer w.recoverPanic()
+	if how == fsm.ToBeRepeated {
+		w.s.scriptEvents.Drop()
 		return
 	}
-	w.audited = append(w.audited, e)
+	w.s.scriptEvents.Release(w.s.audit, how == fsm.RolledBack)
+}
+
+// RanStaged records the audited commands of a large transaction that an agent has sent in parts. A client of this node
+// has its own recorded by auditTransaction.
+func (w *scriptObserver) RanStaged(calls []fsm.Call, reply fsm.Reply) {
+	defer w.recoverPanic()
+	if w.from.agent == "" {
+		return
+	}
+	for i, one := range repliesInTransaction(reply, len(calls)) {
+		if r, err := w.s.table.lookup(calls[i].Args); err == nil && r.isAudited() {
+			w.s.record(action{from: w.from, row: r, call: calls[i], reply: one})
+		}
+	}
 }
 
 // WatchScript returns a watcher for a script that a client of this node has sent.
@@ -101,14 +118,11 @@ func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 	w.deniedTo = user
 }
 
-// Ended records the script's audited commands, and corrects the error statistics for a script's reply. If that reply is the error of a command that the script
+// Ended corrects the error statistics for a script's reply. If that reply is the error of a command that the script
 // called, the error would be counted a second time when it is sent, so Ended subtracts one. It also counts errors that
 // are nested in the reply, because nothing else looks for those.
 func (w *scriptObserver) Ended(reply fsm.Reply) {
 	defer w.recoverPanic()
-	for _, e := range w.audited {
-		w.s.audit.Record(e)
-	}
 	if len(w.failure) > 0 && reply.IsError() && bytes.HasPrefix(reply, bytes.TrimSuffix(w.failure, []byte("\r\n"))) {
 		w.s.stats.countError(reply, -1)
 	}

@@ -26,9 +26,13 @@ import (
 // Server serves clients of one node or agent, on any number of listeners.
 type Server struct {
 	environment
-	store Store
-	role  role
-	node  Node // the node that the server runs in; nil at an agent, whose command handlers never use it
+
+	scriptEvents audit.Held  // the audited commands of the request that is being applied
+	sentScripts  atomic.Bool // a client or an agent has sent this node a script that may write
+	followedJobs followedJobs
+	store        Store
+	role         role
+	node         Node // the node that the server runs in; nil at an agent, whose command handlers never use it
 
 	sentinelTable *table // the command table of the Sentinel port: see ServeSentinel
 
@@ -307,7 +311,7 @@ func (s *Server) removeConn(c *conn) {
 // connection is left. If ctx ends first, Shutdown closes the rest as Close does, and returns the error of
 // ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
-	defer s.audit.Flush()
+	defer s.audit.Close()
 	s.leave(ctx)
 	s.stopAccepting()
 	// Close unauthenticated connections at once: a client that guesses passwords may be waiting for a deliberately
@@ -323,6 +327,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}()
 	select {
 	case <-done:
+		s.awaitScripts(ctx)
 		return nil
 	case <-ctx.Done():
 		s.Close()
@@ -339,7 +344,7 @@ func (s *Server) Close() error {
 		c.kill()
 	}
 	s.wg.Wait()
-	s.audit.Flush()
+	s.audit.Close()
 	return nil
 }
 

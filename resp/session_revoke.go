@@ -24,6 +24,7 @@ func sessionRevokeAll(c *conn, args [][]byte) (fsm.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.auditing.committed = reply
 	return awaitJob(c.ctx, args, reply, func(poll [][]byte) (fsm.Reply, error) { return changeCluster(c, poll) }), nil
 }
 

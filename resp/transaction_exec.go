@@ -49,6 +49,10 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	for i := range calls {
 		calls[i].User, calls[i].Monitored = request.User, monitored
 	}
+	if slices.ContainsFunc(t.rows, (*row).isAudited) {
+		c.beginAudited()
+		defer c.endAudited()
+	}
 	reply, err := c.callTransaction(t, request, write)
 	c.throttle.noteReplies(reply)
 	c.auditTransaction(t, calls, reply, err)

@@ -22,18 +22,18 @@ func newLogger(out *os.File, format, level string) (*slog.Logger, *proc.LogQueue
 		panic(err) // unreachable: the flag parser accepts only valid levels
 	}
 	terminal := isatty.IsTerminal(out.Fd())
-	to := func(w io.Writer) *slog.Logger {
+	to := func(w io.Writer) slog.Handler {
 		if format == "text" || format == "auto" && terminal {
 			options := &tint.Options{Level: lowest, TimeFormat: "15:04:05.000", NoColor: !terminal, ReplaceAttr: formatLogAttr}
-			return slog.New(audit.AtEveryLevel(tint.NewTextHandler(w, options)))
+			return tint.NewTextHandler(w, options)
 		}
 		options := &slog.HandlerOptions{Level: lowest, ReplaceAttr: formatLogAttr}
-		return slog.New(audit.AtEveryLevel(slog.NewJSONHandler(w, options)))
+		return slog.NewJSONHandler(w, options)
 	}
 	queue := proc.NewLogQueue(out, func(dropped int) {
-		to(out).Error("log lines dropped: stderr was stalled or failed", "lines", dropped)
+		slog.New(to(out)).Error("log lines dropped: stderr was stalled or failed", "lines", dropped)
 	})
-	return to(queue), queue
+	return slog.New(audit.Handler(to(queue), to(queue.Reserved()))), queue
 }
 
 // formatLogAttr is slog's ReplaceAttr hook. It writes durations with their unit and addresses as HOST:PORT, which JSON

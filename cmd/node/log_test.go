@@ -2,12 +2,15 @@ package main
 
 import (
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/audit"
 )
 
 func TestLogIsReadable(t *testing.T) {
@@ -36,5 +39,29 @@ func TestLogIsReadable(t *testing.T) {
 				break
 			}
 		}
+	}
+}
+
+// While the collector hangs, a flood fills the queue, and a change of the members still gets in.
+func TestFloodLeavesRoomForChanges(t *testing.T) {
+	collector, out, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer collector.Close()
+	log, queue := newLogger(out, "json", "error")
+	for _, length := range []int{4000, 1} {
+		for range 1000 {
+			log.Error("flood", "text", strings.Repeat("x", length))
+		}
+	}
+	audit.Write(log, audit.OfCluster("n1", "member|admit", slog.String("member", "n4")))
+	go func() {
+		queue.Flush(time.Minute)
+		out.Close()
+	}()
+	text, _ := io.ReadAll(collector)
+	if !strings.Contains(string(text), "log lines dropped") || !strings.Contains(string(text), "member|admit") {
+		t.Errorf("the log ends with %s", text[max(0, len(text)-500):])
 	}
 }

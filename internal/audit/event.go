@@ -1,10 +1,12 @@
 // Package audit writes the audit trail: the log lines that say who has administered the cluster, revoked sessions, read
-// secrets or failed to log in. See docs/operate/audit.md.
+// secrets or failed to log in, and how the members have changed. See docs/operate/audit.md.
 package audit
 
 import (
-	"context"
+	"encoding/binary"
+	"hash/maphash"
 	"log/slog"
+	"strings"
 )
 
 // Event is one action or login. None of its fields may hold a key, a value or a password.
@@ -12,27 +14,46 @@ type Event struct {
 	Source  Source
 	Class   Class
 	Action  string // the command's full name, such as "acl|setuser", or the API's route
-	User    string // the ACL user, or Unknown
+	User    string // the ACL user, Unknown or Cluster
 	Client  string // the client's address; behind an agent, the address that the agent has reported
 	Agent   string // the address of the agent's connection; "" for a direct client
-	Outcome string // OK, Started, Queued, or the code of an error, such as NOPERM
+	Outcome string // OK, Undone, or the code of an error, such as NOPERM
+	Reason  string // why the outcome is Uncertain
 	Details []slog.Attr
+
+	// Arguments tells apart actions whose Details are equal because they hide something, such as two passwords.
+	Arguments Fingerprint
+	// NoEffect means that the action has succeeded, but found nothing to change.
+	NoEffect bool
 }
 
-// Unknown is the Event.User of a client that has not logged in, or has named a user that does not exist.
-const Unknown = "(unknown)"
+// The values of Event.User that name no ACL user.
+const (
+	Unknown = "(unknown)" // the client has not logged in, or has named a user that does not exist
+	Cluster = "(cluster)" // the nodes have made the change
+)
 
-// The outcomes of an action that has or may have taken effect.
+// The outcomes that are not refusals.
 const (
 	OK        = "OK"
-	Started   = "STARTED"   // a large revoke continues as a job
-	Queued    = "QUEUED"    // the command is part of a large transaction that has yet to run
+	Undone    = "UNDONE"    // a script has run the command, and was rolled back
 	Uncertain = "UNCERTAIN" // the error code for an unknown outcome
 )
 
 // MayHaveRun reports whether the action has or may have taken effect.
-func (e *Event) MayHaveRun() bool {
-	return e.Outcome == OK || e.Outcome == Started || e.Outcome == Queued || e.Outcome == Uncertain
+func (e *Event) MayHaveRun() bool { return e.Outcome == OK || e.Outcome == Uncertain }
+
+// MayHaveChanged reports whether the action has or may have changed anything.
+func (e *Event) MayHaveChanged() bool { return e.MayHaveRun() && !e.NoEffect && e.Class != Poll }
+
+// Fail sets the outcome from the text of an error that begins with its code. Of the rest, which may quote the arguments, it
+// keeps only the first clause of an UNCERTAIN.
+func (e *Event) Fail(text string) {
+	e.Outcome, text, _ = strings.Cut(strings.TrimSpace(text), " ")
+	if e.Outcome == Uncertain {
+		text, _, _ = strings.Cut(text, ": ")
+		e.Reason, _, _ = strings.Cut(text, "; ")
+	}
 }
 
 // Source selects the message of an event's line.
@@ -40,60 +61,55 @@ type Source uint8
 
 // The sources of events.
 const (
-	Command      Source = iota // a command of a Redis client or of its script
-	Console                    // a call of the console's API
-	ConsoleLogin               // a login at the console
-	FailedLogin                // a wrong password or certificate
-	NodeStart                  // a node's start with a changed setting; Event.Client is the node's id
+	Command       Source = iota // a command of a Redis client or of its script
+	Console                     // a call of the console's API
+	ConsoleLogin                // a login at the console
+	FailedLogin                 // a wrong password or certificate
+	NodeStart                   // a node's start with a changed setting; Event.Client is the node's id
+	ClusterChange               // a change of the members or of the cluster version; Event.Client is the node's id
 )
 
-// Class says how often an action occurs in ordinary use, and thus when its repetitions are summarized: see Trail.
+// Class says how often an action can occur, and thus when it is summarized: see Trail.
 type Class uint8
 
 // The classes of actions.
 const (
-	Change Class = iota // an administrator's action
-	Revoke              // an action that applications take too
-	Poll                // a read that monitoring repeats
+	Routine Class = iota // an action that applications and their scripts take too, or that changes nothing lasting
+	Change               // an administrator's change of users, settings or members
+	Poll                 // a read that monitoring repeats
 )
 
-func (e *Event) write(log *slog.Logger, more ...any) {
-	attrs := []any{"audit", true, "action", e.Action, "user", e.User, "client", e.Client}
-	if e.Agent != "" {
-		attrs = append(attrs, "agent", e.Agent)
+// Fingerprint is a hash of an action's arguments. It is never logged, and its key never leaves the process.
+type Fingerprint uint64
+
+var seed = maphash.MakeSeed()
+
+// FingerprintOf returns the fingerprint of a list of arguments.
+func FingerprintOf(args ...[]byte) Fingerprint {
+	var h maphash.Hash
+	h.SetSeed(seed)
+	var length [8]byte
+	for _, arg := range args {
+		binary.BigEndian.PutUint64(length[:], uint64(len(arg)))
+		h.Write(length[:])
+		h.Write(arg)
 	}
-	attrs = append(attrs, slog.GroupAttrs("with", e.Details...), "outcome", e.Outcome)
-	attrs = append(attrs, more...)
-	ctx := context.WithValue(context.Background(), lineKey{}, true)
-	switch e.Source {
-	case Command:
-		log.Log(ctx, slog.LevelInfo, "client action", attrs...)
-	case Console:
-		log.Log(ctx, slog.LevelInfo, "console action", attrs...)
-	case ConsoleLogin:
-		log.Log(ctx, slog.LevelInfo, "console login", attrs...)
-	case FailedLogin:
-		log.Log(ctx, slog.LevelInfo, "login failed", attrs...)
-	case NodeStart:
-		log.Log(ctx, slog.LevelInfo, "node setting", attrs...)
+	return Fingerprint(h.Sum64())
+}
+
+// identity is equal for two events if the same user has done the same with the same result.
+func (e *Event) identity() uint64 {
+	type content struct {
+		action, user, outcome, details string
+		arguments                      Fingerprint
 	}
+	return maphash.Comparable(seed, content{e.Action, e.User, e.Outcome, slog.GroupValue(e.Details...).String(), e.Arguments})
 }
 
-// lineKey marks the context with which an audit line is logged.
-type lineKey struct{}
-
-// AtEveryLevel returns a handler like h that also takes audit lines below its level, so that an operator who quiets the
-// log does not lose the audit trail.
-func AtEveryLevel(h slog.Handler) slog.Handler { return everyLevel{h} }
-
-type everyLevel struct{ slog.Handler }
-
-func (h everyLevel) Enabled(ctx context.Context, level slog.Level) bool {
-	return h.Handler.Enabled(ctx, level) || ctx.Value(lineKey{}) != nil
+// subject returns the first word of the action, such as "acl". Actions on one subject can undo each other.
+func (e *Event) subject() string {
+	if end := strings.IndexAny(e.Action, "|/"); end >= 0 {
+		return e.Action[:end]
+	}
+	return e.Action
 }
-
-func (h everyLevel) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return everyLevel{h.Handler.WithAttrs(attrs)}
-}
-
-func (h everyLevel) WithGroup(name string) slog.Handler { return everyLevel{h.Handler.WithGroup(name)} }

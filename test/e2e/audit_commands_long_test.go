@@ -47,14 +47,16 @@ func TestAuditOfUnusualClients(t *testing.T) {
 			_, ran := replies[len(large)].([]any)
 			return ran
 		})
-		if got := a.await(user, "flushdb")[0]; got.Outcome != map[*harness.Node]string{a.follower: "OK", a.agent: "QUEUED"}[at] {
+		if got := a.await(user, "flushdb")[0]; got.Outcome != "OK" || got.Client != conn.LocalAddr().String() {
 			t.Errorf("a command of a staged transaction at %s: %+v", at, got)
 		}
 
 		_, err := conn.Pipeline(a.sessionWrites(6000)...)
 		must(t, err)
 		suite.Do(t, conn, "SESSION", "REVOKEALL")
-		a.await(user, "session|revokeall")
+		if got := a.await(user, "session|revokeall")[0]; got.Outcome != "OK" || got.With["affected"] != 6000.0 {
+			t.Errorf("a large revoke at %s: %+v", at, got)
+		}
 	}
 	for _, at := range []*harness.Node{a.agent, a.follower} {
 		user := a.addUser("+shutdown")
@@ -116,5 +118,40 @@ func TestAuditOfClientsThatHangUp(t *testing.T) {
 		wait.Until(t, fmt.Sprint("a line for ", name), func() bool {
 			return name == "default" || len(a.lines(func(l auditLine) bool { return l.With["name"] == name })) > 0
 		})
+	}
+}
+
+// A mass of real revokes and a flood of commands without effect leave an earlier change in the log and in the bug report.
+func TestAuditOfHundredThousandRevokes(t *testing.T) {
+	t.Parallel()
+	a := newAuditedCluster(t)
+	user := a.addUser("~* &* +@all")
+	conn := a.logIn(a.leader, user)
+	const revokes, step = 100_000, 2000
+	for first := 0; first < revokes; first += step {
+		var logins, lines [][]string
+		for i := first; i < first+step; i++ {
+			logins = append(logins, []string{"SET", fmt.Sprint("sess:", i), fmt.Sprintf(`{"passport":{"user":"%d"}}`, i)})
+			lines = append(lines, []string{"SESSION", "REVOKE", "USER", fmt.Sprint(i)}, []string{"CLIENT", "UNBLOCK", fmt.Sprint(1e9 + i)})
+		}
+		slices.SortStableFunc(lines, func(a, b []string) int { return strings.Compare(a[0], b[0]) }) // lets the revokes share entries
+		_, err := conn.Pipeline(append(logins, lines...)...)
+		must(t, err)
+	}
+	report := debugArchive(t, "--nodes", a.leader.Addr)["nodes/"+a.leader.Name+"/log.jsonl"]
+	must(t, lacks(report, []string{`"action":"acl|setuser"`, `"msg":"serving"`}))
+	a.stop()
+
+	lines, named := a.lines(func(l auditLine) bool { return l.User == user }), map[any]bool{}
+	for _, line := range lines {
+		for _, with := range line.details() {
+			if with["affected"] == 1.0 {
+				named[with["user"]] = true
+			}
+		}
+	}
+	t.Logf("%d lines and %d bytes of log", len(lines), len(a.leader.Log()))
+	if len(named) != revokes || len(lines) > 10_000 {
+		t.Errorf("%d lines name %d of %d revoked users", len(lines), len(named), revokes)
 	}
 }

@@ -119,7 +119,7 @@ func TestEveryCommandIsAudited(t *testing.T) {
 	}
 	a.stop()
 
-	for _, got := range a.lines(func(l auditLine) bool { return l.User != "default" }) {
+	for _, got := range a.lines(auditLine.isByClient) {
 		line, isWanted := want[got.User+" "+got.Action]
 		delete(want, got.User+" "+got.Action)
 		isByAgent := got.server == a.agent

@@ -89,6 +89,28 @@ func TestEveryRouteIsAudited(t *testing.T) {
 	}
 }
 
+// Calls of the API that differ each have a line, and one that finds nothing to change says so.
+func TestAuditOfRepeatedRoutes(t *testing.T) {
+	t.Parallel()
+	a := newAuditedCluster(t)
+	user := a.addUser("~* &* +@all")
+	const calls = 30
+	for i := range calls {
+		callHTTP(t, "POST", "http://"+a.leader.HTTP+"/api/v1/policies", "prefix=sess:&kind=cap&value="+[]string{"8", "9"}[i%2], user, auditMark)
+	}
+	a.saveSession("ada")
+	for range 2 {
+		callHTTP(t, "POST", "http://"+a.leader.HTTP+"/api/v1/sessions/revoke", "user=ada&all=1", user, auditMark)
+	}
+	a.stop()
+	if got := a.await(user, "policies"); len(got) != calls {
+		t.Errorf("%d changes have %d lines", calls, len(got))
+	}
+	if got := a.await(user, "sessions/revoke"); len(got) != 2 || got[0].Changed != nil || got[1].Changed == nil {
+		t.Errorf("a revoke and its repetition have the lines %+v", got)
+	}
+}
+
 func TestFailedLoginsAreAudited(t *testing.T) {
 	t.Parallel()
 	a := newAuditedCluster(t)
@@ -125,7 +147,7 @@ func TestFailedLoginsAreAudited(t *testing.T) {
 	a.stop()
 
 	var strangers []any
-	for _, got := range a.lines(func(l auditLine) bool { return l.User != "default" }) {
+	for _, got := range a.lines(auditLine.isByClient) {
 		client := want[got.User]
 		delete(want, got.User)
 		if got.User == "(unknown)" {

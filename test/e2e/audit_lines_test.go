@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
@@ -20,9 +21,23 @@ type auditLine struct {
 	Audit                                     bool
 	Msg, Action, User, Client, Agent, Outcome string
 	With                                      map[string]any
+	Each                                      []map[string]any
 	Count                                     int
+	Changed                                   *bool
+	Time                                      time.Time
 	server                                    *harness.Node // whose log has it
 }
+
+// details returns the details of each event for which a line stands, as far as it has them.
+func (l auditLine) details() []map[string]any {
+	if l.Each != nil {
+		return l.Each
+	}
+	return slices.Repeat([]map[string]any{l.With}, max(l.Count, 1))
+}
+
+// isByClient reports whether a line is about a client of the test, and not about its set-up or the cluster's own changes.
+func (l auditLine) isByClient() bool { return l.User != "default" && l.Msg != "cluster change" }
 
 // auditedCluster is three nodes and an agent, whose logs are as quiet as they can be.
 type auditedCluster struct {

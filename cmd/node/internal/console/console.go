@@ -84,7 +84,7 @@ func (c *Console) Close() {
 	c.cancel()
 	c.pipes.Close()
 	c.running.Wait()
-	c.trail.Flush()
+	c.trail.Close()
 }
 
 func (c *Console) routes() {

@@ -36,9 +36,21 @@ func NewLogQueue(out io.Writer, report func(dropped int)) *LogQueue {
 
 // Write queues one line, or drops it if the queue is full, and never fails. Only a line that finds the queue empty
 // waits to be written, so a stalled destination delays callers by one lineWait in total.
-func (q *LogQueue) Write(line []byte) (int, error) {
+func (q *LogQueue) Write(line []byte) (int, error) { return q.writeUpTo(maxQueuedBytes, line) }
+
+// Reserved returns a writer to the same queue for the lines that matter most. They have another 1 MiB, which a flood of
+// other lines cannot take.
+func (q *LogQueue) Reserved() io.Writer { return reservedWriter{q} }
+
+type reservedWriter struct{ queue *LogQueue }
+
+func (w reservedWriter) Write(line []byte) (int, error) {
+	return w.queue.writeUpTo(2*maxQueuedBytes, line)
+}
+
+func (q *LogQueue) writeUpTo(limit int, line []byte) (int, error) {
 	q.mu.Lock()
-	if q.bytes > 0 && q.bytes+len(line) > maxQueuedBytes {
+	if q.bytes > 0 && q.bytes+len(line) > limit {
 		q.dropped++
 		q.mu.Unlock()
 		return len(line), nil
