@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"regexp"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holdfast/cluster/health"
+	"holdfast/internal/audit"
 )
 
 const mark = "MARK"
@@ -94,6 +96,27 @@ func TestLogIsBounded(t *testing.T) {
 	got := logged(&l)
 	if len(got) > maxLogBytes || len(got) < maxLogBytes/2 || !strings.Contains(got, fmt.Sprintf(`"number":%d,`, lines-1)) {
 		t.Errorf("got %d bytes, want the last lines within %d", len(got), maxLogBytes)
+	}
+}
+
+// A flood displaces only lines of its own kind, and the others stay in their order.
+func TestFloodLeavesOtherLines(t *testing.T) {
+	var l Log
+	log := slog.New(l.Handler())
+	trail := audit.New(log)
+	trail.Close() // so that every event has a line, as in a flood that lasts for hours
+	log.Info("serving")
+	audit.Write(log, audit.OfCluster("n1", "member|admit", slog.String("member", "n4"), slog.String("user", mark)))
+	trail.Record(audit.Event{Action: "acl|setuser", Class: audit.Change, Outcome: audit.OK, Client: "the administrator"})
+	for i := range 4000 {
+		trail.Record(audit.Event{Action: "acl|setuser", Class: audit.Change, Outcome: "NOPERM"})
+		trail.Record(audit.Event{Action: "client|unblock", Outcome: audit.OK, NoEffect: true})
+		log.Warn("protocol error", "number", i)
+	}
+	got := logged(&l)
+	kept := regexp.MustCompile(`(?s)"serving".*"with":\{"member":"n4"\}.*the administrator.*"number":3999\}\n$`)
+	if len(got) > maxLogBytes || len(got) < maxLogBytes-1000 || !kept.MatchString(got) {
+		t.Errorf("the log has %d bytes, and begins with %.1000s", len(got), got)
 	}
 }
 

@@ -12,8 +12,9 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
+
+	"holdfast/internal/audit"
 )
 
 // These lists decide which texts of a log line are kept. Holdfast's own messages need no list, because
@@ -33,40 +34,13 @@ var (
 	clusterAttributes = allow(`cause dir error file from name of reason repair server-id to type with`)
 )
 
-const (
-	maxLogBytes  = 1 << 20
-	maxTextBytes = 8 << 10 // of one attribute
-)
+// changeAttributes are the details of an audit line that are kept. Only changes of the cluster have them.
+var changeAttributes = allow(`address cause cluster entry member previous version`)
 
-// Log keeps a node's latest log lines of level Info and above, without what must not be in a bug report. Its zero value
-// is ready for use.
-type Log struct {
-	mu    sync.Mutex
-	lines [][]byte // JSON objects, oldest first
-	bytes int      // total length of lines, at most maxLogBytes
-}
+const maxTextBytes = 8 << 10 // of one attribute
 
 // Handler returns the handler that adds lines to l.
 func (l *Log) Handler() slog.Handler { return logHandler{log: l} }
-
-func (l *Log) add(line []byte) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.lines = append(l.lines, line)
-	l.bytes += len(line)
-	for l.bytes > maxLogBytes {
-		l.bytes -= len(l.lines[0])
-		l.lines[0] = nil
-		l.lines = l.lines[1:]
-	}
-}
-
-func (l *Log) write(w io.Writer) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, err := w.Write(slices.Concat(l.lines...))
-	return err
-}
 
 type logHandler struct {
 	log     *Log
@@ -99,14 +73,19 @@ func (h logHandler) Handle(ctx context.Context, r slog.Record) error {
 		attrs = slices.AppendSeq(attrs, r.Attrs)
 	}
 	safe := slog.NewRecord(r.Time, r.Level, message, 0)
+	kind, isAudit := audit.KindOf(ctx)
 	for _, a := range attrs {
-		if value := a.Value.Resolve(); value.Any() != nil {
+		switch value := a.Value.Resolve(); {
+		case value.Any() == nil:
+		case isAudit && value.Kind() == slog.KindGroup:
+			safe.Add(a.Key, redactDetails(value.Group()))
+		default:
 			safe.Add(a.Key, redactAttribute(origin, a.Key, value))
 		}
 	}
 	var line bytes.Buffer
 	err := slog.NewJSONHandler(&line, nil).Handle(ctx, safe)
-	h.log.add(line.Bytes())
+	h.log.add(lineKind{r.PC, kind}, line.Bytes())
 	return err
 }
 
@@ -141,6 +120,24 @@ func redactAttribute(origin, key string, value slog.Value) any {
 		return systemCause(err)
 	}
 	return withheld
+}
+
+// redactDetails returns what a bug report may show of the details of an audit line.
+func redactDetails(details []slog.Attr) any {
+	var kept []slog.Attr
+	for _, a := range details {
+		switch {
+		case !changeAttributes[a.Key]:
+		case a.Value.Kind() == slog.KindString:
+			kept = append(kept, slog.String(a.Key, cleanText(a.Value.String())))
+		default:
+			kept = append(kept, a)
+		}
+	}
+	if len(kept) == 0 {
+		return withheld
+	}
+	return slog.GroupValue(kept...)
 }
 
 // systemCause withholds an error, except for an underlying cause whose text is fixed.
