@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"log/slog"
 	"runtime/debug"
 
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/bootstrap"
 	"holdfast/cluster/internal/snapshot"
+	"holdfast/internal/audit"
 )
 
 // bootstrapStorage initializes the empty storage of the node that bootstraps a cluster, with a Raft configuration of
@@ -33,4 +35,15 @@ func (n *Node) bootstrapStorage(config *raft.Config, first *bootstrap.Seed) erro
 	debug.FreeOSMemory() // return the initial state's memory before raft loads the snapshot again
 	n.env.Log.Info("backup stored as the first snapshot", "keys", first.Keys)
 	return nil
+}
+
+// auditBootstrap records that this node has become the first member of a cluster, which is restored unless first is nil.
+func (n *Node) auditBootstrap(first *bootstrap.Seed) {
+	e := audit.OfCluster(n.env.NodeID, "cluster|create",
+		slog.String("member", n.env.NodeID), slog.String("address", n.address.Advertised()), slog.String("cluster", n.dir.ClusterID()))
+	if first != nil {
+		e.Action = "cluster|restore"
+		e.Details = append(e.Details, slog.Int("keys", first.Keys))
+	}
+	audit.Write(n.env.Log, e)
 }

@@ -66,11 +66,15 @@ func (n *Node) startRaft(bootstrapper bool, first *bootstrap.Seed) error {
 	if err != nil {
 		return err
 	}
+	n.applier.StartsAfter(last)
 	if last < n.dir.AdmittedAt() {
 		config.HeartbeatTimeout, config.ElectionTimeout = consensus.Never, consensus.Never
 	}
 	if err := n.dir.RecordMembership(); err != nil {
 		return err
+	}
+	if bootstrapper {
+		n.auditBootstrap(first)
 	}
 	log := disk.ForRaft(func() uint64 {
 		if r := n.group.Raft(); r != nil {

@@ -17,6 +17,7 @@ import (
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/fsm"
 	"holdfast/internal/atomicfile"
+	"holdfast/internal/audit"
 )
 
 const (
@@ -102,6 +103,7 @@ func (c chartUsers) tryToAdd(node *cluster.Node, log *slog.Logger) error {
 			return fmt.Errorf("user %s: %q", user.Name, replies[0])
 		}
 		log.Info("added an ACL user's login from the chart", "user", user.Name, "existed", present != nil)
+		audit.Write(log, audit.OfSetting(node.Status().NodeID, "acl|setuser", slog.String("name", user.Name)))
 	}
 	return atomicfile.Write(c.marker, nil)
 }

@@ -159,6 +159,11 @@ func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*clust
 	if err := s.Upgrade.Settle(s.Dir); err != nil {
 		log.Warn("mark the data directory", "file", cli.SettledFile, "error", err)
 	}
+	if status := node.Status(); status.ClusterID != "" {
+		if err := cli.AuditRecovery(s.Dir, status.NodeID, status.ClusterID, log); err != nil {
+			log.Warn("add holdfast recover to the audit trail", "error", err)
+		}
+	}
 	// Collect garbage and return it to the system. cluster.Open has read whole log segments, and if a collection
 	// counted a segment as live, the heap could grow to five times the segment's size. If the process were then killed,
 	// clients would wait until the kernel had freed all that memory.

@@ -66,6 +66,7 @@ func TestRecover(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+	suite.WaitLog(t, left, `"action":"cluster|recover"`, `"previous":"`+clusterID+`"`, `"removed":["n`)
 	if got := typesOf(t, left); !reflect.DeepEqual(got, values) {
 		t.Errorf("after the recovery: %v, want %v", got, values)
 	}

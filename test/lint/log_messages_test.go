@@ -17,7 +17,7 @@ var composesMessages = map[string]string{
 	"cluster/internal/bootstrap/promise.go":     "node ids",
 	"cluster/internal/consensus/logger.go":      "Raft's constant messages",
 	"cluster/internal/datadir/dir.go":           "constant advice",
-	"cluster/internal/membership/manager.go":    "constants from a table",
+	"cluster/internal/membership/change.go":     "constants from a table",
 	"cluster/peertls/expiry.go":                 "the names of certificate files",
 	"cmd/node/backups/restore.go":               "times, indexes and the names of backups",
 	"cmd/node/settings_backup.go":               "the names of flags",

@@ -28,8 +28,10 @@ type FSM struct {
 	Deps
 
 	// Only raft's FSM goroutine uses the fields below.
-	applyThread priority.Thread // low-priority thread that applies entries while this node catches up
-	behindSince time.Time       // when this node fell behind the leader; zero while it is not behind
+	applyThread  priority.Thread // low-priority thread that applies entries while this node catches up
+	behindSince  time.Time       // when this node fell behind the leader; zero while it is not behind
+	members      []raft.Server   // as of the last applied entry
+	replayedUpTo uint64          // see StartsAfter
 }
 
 // Deps holds the dependencies and settings of an FSM.
@@ -139,6 +141,9 @@ func (a *FSM) ApplyBatch(entries []*raft.Log) []any {
 // applyEntry applies one entry, or skips it and returns nil. It first waits until the entry is on this node's disk,
 // because raft may have committed it before the leader's own fsync has finished.
 func (a *FSM) applyEntry(l *raft.Log) any {
+	if l.Type == raft.LogConfiguration && len(l.Data) > 0 {
+		a.noteMembers(l)
+	}
 	if l.Type != raft.LogCommand || a.Dir.Storage.WaitDurable(l.Index) != nil {
 		return nil // a membership change, which raft handles itself, or a disk failure, which stops the node
 	}
@@ -199,6 +204,7 @@ func (a *FSM) Restore(r io.ReadCloser) (err error) {
 	if err := a.Dir.RecordVersion(a.Machine.Version()); err != nil {
 		a.Versions.Halt(err)
 	}
+	a.restoreMembers()
 	a.Waiters.Restored()
 	a.reportSkipped()
 	a.Replica.Advance()
@@ -212,10 +218,13 @@ const entryEffort = 512
 // called in log order. At the leader it returns the entry's []fsm.Result.
 func (a *FSM) apply(l *raft.Log) any {
 	a.Replica.Lock()
-	setBack := a.Machine.ClockSetBack()
+	setBack, version := a.Machine.ClockSetBack(), a.Machine.Version()
 	results := a.Machine.ApplyWithReads(l.Index, l.Data, a.Proposer.ReadsInFlight())
 	if by := a.Machine.ClockSetBack() - setBack; by > 0 {
 		a.reportCorrection(l.Index, by)
+	}
+	if a.Machine.Version() > version {
+		a.noteVersion(l, version)
 	}
 	effort := entryEffort + max(len(l.Data), a.Machine.Effort())
 	if a.Replica.Quarantined() {

@@ -45,7 +45,7 @@ func (m *Manager) admit(h bus.Hello) error {
 			return err
 		}
 	}
-	id, address := raft.ServerID(h.NodeID), m.recordOf(h)
+	id, address := h.NodeID, m.recordOf(h)
 	server, known := m.Group.Member(h.NodeID)
 	if known && server.Suffrage == raft.Voter {
 		// Confirm that a majority answers. Without one the demotion could not commit, and would only take the vote away
@@ -54,13 +54,11 @@ func (m *Manager) admit(h bus.Hello) error {
 			return base.ErrNotLeader
 		}
 		m.Log.Warn("voter rejoined without its data; demoted until it catches up", "member", h.NodeID)
-		demotion := r.DemoteVoter(id, 0, configTimeout)
-		if err := m.awaitChange(demotion, status.Demote, h.NodeID, "rejoined without its data"); err != nil {
+		if err := m.commit(r, change{kind: status.Demote, id: id, why: "rejoined without its data"}); err != nil {
 			return fmt.Errorf("demote %s: %w", id, err)
 		}
 	}
-	admission := r.AddNonvoter(id, address, 0, configTimeout)
-	if err := m.awaitChange(admission, status.Admit, h.NodeID, "asked to join"); err != nil {
+	if err := m.commit(r, change{kind: status.Admit, id: id, address: address, why: "asked to join"}); err != nil {
 		return fmt.Errorf("admit %s: %w", id, err)
 	}
 	m.admitted[h.NodeID] = h.Boot

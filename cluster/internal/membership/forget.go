@@ -53,7 +53,7 @@ func (m *Manager) removeMember(id, why string) error {
 }
 
 // removeMemberIf removes a member other than the leader, unless check returns an error. No node is admitted, promoted
-// or removed between the check and the removal. why is the reason for the timeline of events.
+// or removed between the check and the removal. why is the reason for the timeline of events and the audit trail.
 func (m *Manager) removeMemberIf(id, why string, check func(raft.Server) error) error {
 	r := m.Group.Raft()
 	if r == nil || r.State() != raft.Leader {
@@ -77,8 +77,7 @@ func (m *Manager) removeMemberIf(id, why string, check func(raft.Server) error) 
 	if err := m.restartWindowForRemoval(); err != nil {
 		return err
 	}
-	removal := r.RemoveServer(raft.ServerID(id), 0, configTimeout)
-	if err := m.awaitChange(removal, status.Remove, id, why); err != nil {
+	if err := m.commit(r, change{kind: status.Remove, id: id, why: why}); err != nil {
 		return err
 	}
 	delete(m.admitted, id)

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 
 	"holdfast/cluster/internal/bus"
 	"holdfast/fsm"
+	"holdfast/internal/audit"
 )
 
 // declareFormed completes the bootstrap: it commits the cluster version, the first ACL users, and then the entry that
@@ -80,6 +82,7 @@ func (m *Manager) commitFirstUsers() error {
 			return errors.Join(errors.New("the first users were not applied"), err)
 		}
 		m.Log.Info("users of the ACL file loaded", "users", len(users.All()))
+		audit.Write(m.Log, audit.OfSetting(m.NodeID, "acl|load", slog.Int("users", len(users.All()))))
 	}
 	return m.Proposer.Depart(firstUsersOrigin)
 }

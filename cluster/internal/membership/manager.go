@@ -5,11 +5,7 @@ package membership
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
@@ -21,8 +17,6 @@ import (
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/internal/version"
-	"holdfast/cluster/status"
-	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
 
@@ -128,42 +122,4 @@ func (m *Manager) Start() {
 	go m.reconcileMembers()
 	go m.watchVersion()
 	go m.followReplicas()
-}
-
-// awaitChange waits for a membership change to commit, and records it in the timeline of events unless why is empty.
-//
-// If the leader cannot write the change to its own log, awaitChange stops the node. Raft on this node would otherwise
-// keep using the new configuration, even after losing leadership. No other node knows that configuration, so a second
-// change could create two majorities.
-func (m *Manager) awaitChange(change raft.IndexFuture, kind, id, why string) error {
-	err := change.Error()
-	switch {
-	case errors.Is(err, storage.ErrNotStored):
-		m.Fail(m.Dir.Explain(fmt.Errorf("membership change not written: %w", err)))
-	case err == nil && why != "":
-		m.Timeline.Record(status.Event{At: time.Now(), Kind: kind, Node: id, Index: change.Index(), Detail: why})
-	}
-	return err
-}
-
-// awaitOwnChange is awaitChange for a change that the leader makes on its own initiative. No caller waits for the
-// outcome, so it is logged. done reports whether the change was committed.
-func (m *Manager) awaitOwnChange(change raft.IndexFuture, kind, id, why string) (done bool) {
-	if err := m.awaitChange(change, kind, id, why); err != nil {
-		m.Log.Warn("membership change failed", "change", kind, "member", id, "error", err)
-		return false
-	}
-	m.Log.Info(changeMessages[kind], "member", id)
-	return true
-}
-
-// updateRecord is the kind of membership change that writes a voter's current address and data directory into the Raft
-// configuration.
-const updateRecord = "update"
-
-// changeMessages has the log message for each kind of membership change that the leader makes on its own initiative.
-var changeMessages = map[string]string{
-	updateRecord:   "member's address and data directory recorded",
-	status.Promote: "member promoted to voter",
-	status.Demote:  "member demoted to non-voter",
 }

@@ -109,7 +109,7 @@ func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent m
 	}
 	h.Bus = m.Peers.Address(id)
 	address := m.recordOf(h)
-	what, why := updateRecord, ""
+	what, why := updateRecord, "its address or data directory was not on record"
 	if server.Suffrage != raft.Voter {
 		what, why = status.Promote, "caught up"
 		if l == nil || !m.hasCaughtUp(r, l) || !m.makeRoom(r, absent, id) {
@@ -123,7 +123,7 @@ func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent m
 	// Check the member again under the admission lock: since the Raft configuration was read, another process may have
 	// been admitted under the same id.
 	if present, _ := m.Group.Member(id); present == server && m.Group.IsRecorded(&h) && m.Peers.Link(id) == l {
-		m.awaitOwnChange(r.AddVoter(server.ID, address, 0, configTimeout), what, id, why)
+		m.commitOwn(r, change{kind: what, id: id, address: address, why: why})
 	}
 }
 

@@ -40,8 +40,7 @@ func (m *Manager) makeRoom(r consensus.Raft, absent member.Absences, replacement
 		return false
 	}
 	m.Log.Warn("absent voter replaced; it is a non-voter until it returns", "member", id, "replacement", replacement)
-	demotion := r.DemoteVoter(raft.ServerID(id), 0, configTimeout)
-	return m.awaitOwnChange(demotion, status.Demote, id, "absent; replaced by "+replacement)
+	return m.commitOwn(r, change{kind: status.Demote, id: id, why: "absent; replaced by " + replacement})
 }
 
 // removeAbsent removes the non-voters that have had no link to this leader for member.RemoveAfter.

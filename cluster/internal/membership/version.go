@@ -3,10 +3,12 @@ package membership
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/tick"
 	"holdfast/fsm"
 )
@@ -16,13 +18,19 @@ const versionInterval = 250 * time.Millisecond // time between the leader's atte
 // raiseVersion commits and applies the highest cluster version that all members and the joining nodes allow, and logs
 // why. It succeeds only at the leader. The caller holds the lock m.admitting, so that no other node is admitted meanwhile.
 func (m *Manager) raiseVersion(why string, joining ...bus.Hello) error {
-	to := m.Versions.Agreed(joining...)
-	if to <= m.Machine.Version() {
+	from, to := m.Machine.Version(), m.Versions.Agreed(joining...)
+	if to <= from {
 		return nil
 	}
 	err := m.Proposer.ProposeAndWait(func(at fsm.Millis) []byte {
 		return fsm.Stamp(fsm.AppendEntry(nil, at, 0, fsm.Marks(to)), to)
 	})
+	e := consensus.VersionEvent(m.NodeID, from, to)
+	e.Details = append(e.Details, slog.String("cause", why))
+	if m.Machine.Version() >= to { // the entry can be applied although the leadership has just been lost
+		err = nil
+	}
+	m.audit(e, err)
 	if err != nil {
 		return fmt.Errorf("raise the cluster version to %d: %w", to, err)
 	}

@@ -228,8 +228,22 @@ Otherwise this node can become a new cluster.
 	fmt.Printf("\nNothing was changed. To go on:\n\n%s\n", r.confirmCommand(node))
 }
 
+// recoveryOf returns the note for the audit trail about the recovery of a node.
+func recoveryOf(node *cluster.Remains) cli.Recovery {
+	note := cli.Recovery{At: time.Now(), Lost: node.ClusterID}
+	for _, member := range node.Members {
+		if id := string(member.ID); id != node.NodeID {
+			note.Removed = append(note.Removed, id)
+		}
+	}
+	return note
+}
+
 func (r *recoverCommand) recover(node *cluster.Remains) error {
 	clusterID, err := node.Recover(func() error {
+		if err := recoveryOf(node).Save(r.Dir); err != nil {
+			return fmt.Errorf("leave a note for the audit trail: %w", err)
+		}
 		if r.SecretFile == "" {
 			return nil
 		}
