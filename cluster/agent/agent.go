@@ -47,6 +47,10 @@ type Config struct {
 	Release string     // the agent's release of Holdfast
 	Refused func() int // returns how many clients it has lately refused at max-clients; may be nil
 
+	// Unready returns what keeps the agent from serving although its nodes would serve it, or nil. It must not block. The
+	// field may be nil.
+	Unready func() *Unready
+
 	Dial func(address string, timeout time.Duration) (net.Conn, error) // opens a connection to a node; nil means socket.Dial
 }
 
@@ -89,6 +93,8 @@ type Agent struct {
 	rights    atomic.Pointer[fsm.Users] // the ACL rules of every user that has logged in through this agent
 	limits    atomic.Pointer[limits]
 	roots     atomic.Pointer[x509.CertPool] // the latest CAs of Config.TLS: see nodeTrust
+	lasting   atomic.Pointer[Unready]       // why the agent has not been ready for reportAfter; nil otherwise
+	starved   atomic.Int64                  // Unix nanoseconds at which a dial last failed for lack of file descriptors
 	anonymous atomic.Bool                   // the agent's own user is "default" and has no password
 }
 
@@ -123,10 +129,10 @@ const (
 	idleTickInterval = 500 * time.Millisecond // interval of tick otherwise
 )
 
-// tick periodically expires timed-out writes, closes idle connections, forgets idle users and logs changes of
+// tick periodically expires timed-out writes, closes idle connections, forgets idle users and follows the changes of
 // readiness.
 func (a *Agent) tick() {
-	health := healthLog{ready: time.Now()}
+	health := readinessWatch{ready: time.Now()}
 	idle := max(tickInterval, min(idleTickInterval, a.config.Timeout/2)) // no write can time out between two idle ticks
 	for pause := tickInterval; ctxtime.Sleep(a.ctx, pause); {
 		now := time.Now()

@@ -32,6 +32,18 @@ func dialNode(t *testing.T, answer func(kind, message string) string) func(strin
 }
 
 func serveConn(nc net.Conn, answer func(kind, message string) string) {
+	serveConnWithPulse(nc, func(kind, message string) string {
+		if kind == "PULSE" { // these nodes are of protocol 1: test/sim has the present ones
+			return noPulse
+		}
+		return answer(kind, message)
+	})
+}
+
+const noPulse = "-ERR unknown subcommand 'PULSE'. Try AGENT HELP."
+
+// serveConnWithPulse is like serveConn, but leaves PULSE to answer too.
+func serveConnWithPulse(nc net.Conn, answer func(kind, message string) string) {
 	defer nc.Close()
 	for r := bufio.NewReader(nc); ; {
 		args, err := readCommand(r)
@@ -45,9 +57,7 @@ func serveConn(nc net.Conn, answer func(kind, message string) string) {
 		if args[0] == "AUTH" {
 			args[0], args[1] = "AGENT", args[0]
 		}
-		if args[0] == "AGENT" && args[1] == "PULSE" { // these nodes are of protocol 1: test/sim has the present ones
-			reply = "-ERR unknown subcommand 'PULSE'. Try AGENT HELP."
-		} else if args[0] == "AGENT" {
+		if args[0] == "AGENT" {
 			if reply = answer(args[1], args[2]); reply[0] != '-' {
 				reply = "$" + strconv.Itoa(len(reply)) + "\r\n" + reply
 			}

@@ -11,6 +11,7 @@ import (
 	"holdfast/cluster/internal/idletimeout"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/respconn"
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
 	"holdfast/internal/errcode"
@@ -67,12 +68,11 @@ func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin fu
 	}
 	c.idleTimeout = attempt.connected(a.nodes.timeout(timeout), a.nodes.inUse(n))
 	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
-	self := agentproto.Process{Host: a.config.Host, Port: a.config.Port, Release: a.config.Release}
 	if a.config.StartTLS && a.config.TLS == nil {
 		err = c.offerTLS()
 	}
 	if err == nil {
-		err = c.greet(keepalives, agentproto.Keepalive{Process: self, Client: agentproto.ClientOf(ctx)})
+		err = c.greet(keepalives, agentproto.Keepalive{Process: a.process(), Client: agentproto.ClientOf(ctx), Trouble: a.complaint()})
 	}
 	if err == nil {
 		attempt.greeted(c.runID)
@@ -88,14 +88,23 @@ func (a *Agent) openConn(ctx context.Context, n *node, keepalives bool, begin fu
 	return c, err
 }
 
+func (a *Agent) process() agentproto.Process {
+	return agentproto.Process{Host: a.config.Host, Port: a.config.Port, Release: a.config.Release}
+}
+
 // dialNode opens a TCP connection to a node. The TLS handshake happens with the first request. Only the first
 // connection resolves the node's name, so later ones do not wait for a slow DNS server, and reach the same node if the
 // name has several addresses.
 func (a *Agent) dialNode(n *node, timeout time.Duration) (*conn, error) {
 	nc, err := a.dialTCP(*cmp.Or(n.endpoint.Load(), &n.address), n.distance(), timeout)
 	if err != nil {
-		return nil, dialError(err)
+		err = dialError(err)
+		if err == errNoSlot {
+			a.starved.Store(time.Now().UnixNano())
+		}
+		return nil, err
 	}
+	a.starved.Store(0)
 	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		n.endpoint.CompareAndSwap(nil, new(remote.String()))
 	}
@@ -103,6 +112,10 @@ func (a *Agent) dialNode(n *node, timeout time.Duration) (*conn, error) {
 	nc = c.socket
 	if a.config.TLS != nil {
 		config := a.config.TLS(n.address)
+		if a.complaint() == status.CertificateRefused {
+			config = config.Clone()
+			config.NextProtos = []string{a.process().Offer()}
+		}
 		a.roots.Store(config.RootCAs)
 		c.trust = &nodeTrust{agent: a, secure: tls.Client(nc, config), began: time.Now(), roots: config.RootCAs}
 		nc = c.trust.secure

@@ -134,13 +134,16 @@ func ping(message agentproto.Ping) []string {
 }
 
 // checkPing returns the AGENT PING that precedes each health check of n. It tells the node the agent's round-trip time
-// to it, and whether the agent refuses clients. The result is nil for a node of agent protocol 1, which would count the
-// unknown command as an error.
+// to it, whether the agent refuses clients, and why it is not ready. The result is nil for a node of agent protocol 1,
+// which would count the unknown command as an error.
 func (a *Agent) checkPing(n *node) []string {
 	if n.monitorConn.runID == "" {
 		return nil
 	}
 	message := agentproto.Ping{Distance: n.distance()}
+	if trouble := a.trouble(); !trouble.IsWithoutNode() { // such a trouble has just ended
+		message.Trouble = trouble
+	}
 	if a.config.Refused != nil {
 		message.Refused = uint32(min(a.config.Refused(), math.MaxInt32))
 	}

@@ -142,7 +142,7 @@ func (f *search) cluster() (id string, decided bool) {
 		var votes int
 		id, votes = mostFrequentCluster(named)
 		if id == "" && f.settled {
-			f.explain("the addresses in --nodes belong to different clusters")
+			f.explain(status.OtherCluster, "the addresses in --nodes belong to different clusters")
 			f.agent.limitedLog.Error("the addresses in --nodes belong to different clusters; list only nodes of one", "nodes", f.describe())
 		}
 		if id == "" || !f.settled && 2*votes <= len(f.addresses) {
@@ -182,7 +182,7 @@ func (f *search) reportForeignNodes(cluster string) {
 	}
 	for _, n := range f.answers {
 		if id := f.clusterOf(n); id != "" && id != cluster {
-			f.explain(n.address + " belongs to another cluster")
+			f.explain(status.OtherCluster, n.address+" belongs to another cluster")
 			f.agent.limitedLog.Warn("skipping nodes of another cluster; if it replaces this agent's cluster, restart the agent",
 				"cluster", cluster, "nodes", f.describe())
 			return

@@ -26,11 +26,13 @@ type process struct {
 	password string // "" is the agent's
 	members  []string
 	redis    bool // it does not know AGENT
+	pulses   bool // it knows PULSE
 	hangs    bool // on writes
 	leads    bool
 	refuses  string               // a password
 	trip     func() time.Duration // how long an exchange takes; nil is no time
 	logins   atomic.Int32
+	told     atomic.Pointer[status.Trouble] // what the agent has last reported
 
 	restoredFrom string
 
@@ -44,9 +46,10 @@ type process struct {
 
 // world is a network of fake nodes, for testing/synctest.
 type world struct {
-	old    bool          // nodes name their cluster only in CLUSTER INFO
-	lookup time.Duration // of each dial
-	served sync.WaitGroup
+	old     bool            // nodes name their cluster only in CLUSTER INFO
+	lookup  time.Duration   // of each dial
+	unready func() *Unready // for Config.Unready
+	served  sync.WaitGroup
 
 	mu        sync.Mutex
 	processes map[string]*process
@@ -98,17 +101,21 @@ func (w *world) dial(address string, _ time.Duration) (net.Conn, error) {
 	here, there := net.Pipe()
 	w.conns[address] = append(w.conns[address], there, here)
 	w.served.Go(func() {
-		serveConn(stallingConn{there, p}, func(kind, message string) string { return w.answer(p, kind, message) })
+		serveConnWithPulse(stallingConn{there, p}, func(kind, message string) string { return w.answer(p, kind, message) })
 	})
 	return here, nil
 }
 
 func (w *world) answer(p *process, kind, message string) string {
+	if kind == agentproto.NameKeepalive && !p.pulses {
+		return noPulse
+	}
 	var e wire.Encoder
 	d := wire.Decoder{Buf: []byte(message)}
 	if p.trip != nil {
 		time.Sleep(p.trip())
 	}
+	p.noteTrouble(kind, message)
 	if kind == "AUTH" {
 		p.logins.Add(1)
 	}
@@ -120,6 +127,8 @@ func (w *world) answer(p *process, kind, message string) string {
 		return "-WRONGPASS invalid username-password pair"
 	case kind == "AUTH":
 		return "OK"
+	case kind == agentproto.NameResume && p.password != "":
+		return "-FORGOTTEN this ticket has expired or was revoked"
 	case p.redis:
 		return "-ERR unknown command 'AGENT'"
 	case kind == "CLUSTER":
@@ -172,7 +181,7 @@ func (w *world) answer(p *process, kind, message string) string {
 
 func (w *world) open(t *testing.T, nodes ...string) *Agent {
 	a, err := Open(Config{Nodes: nodes, User: "app", Password: func() (string, error) { return "agent's", nil },
-		Timeout: 20 * time.Second, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Dial: w.dial})
+		Timeout: 20 * time.Second, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Dial: w.dial, Unready: w.unready})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -79,10 +79,10 @@ type nodes struct {
 	agent     *Agent
 	fleet     *fleet
 	dials     *dialBudget
-	busyUntil atomic.Int64                 // Unix nanoseconds until which timeouts are raised: see noteLateAnswer
-	hasNode   atomic.Bool                  // current is not nil
-	accepted  atomic.Bool                  // the login for health checks has succeeded, and no node has refused it since
-	noNode    atomic.Pointer[outbox.Error] // the error for commands that time out while there is no node
+	busyUntil atomic.Int64             // Unix nanoseconds until which timeouts are raised: see noteLateAnswer
+	hasNode   atomic.Bool              // current is not nil
+	accepted  atomic.Bool              // the login for health checks has succeeded, and no node has refused it since
+	noNode    atomic.Pointer[obstacle] // why there is no node; never nil
 
 	mu           sync.Mutex
 	lastWelcome  welcome                  // latest answer to a health check (AGENT OPEN); kept after the agent leaves that node
@@ -103,7 +103,7 @@ func newNodes(a *Agent) *nodes {
 	s := &nodes{agent: a, fleet: newFleet(), changed: make(chan struct{}), avoided: map[string]time.Time{},
 		holdDowns: map[string]holdDownTimer{}, foreignNodes: map[string]foreignNode{}}
 	s.dials = newDialBudget(s.fleet)
-	s.noNode.Store(errNoNode)
+	s.noNode.Store(noObstacle)
 	return s
 }
 
@@ -124,7 +124,7 @@ func (s *nodes) wait(ctx context.Context) (*node, error) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, s.noNode.Load()
+			return nil, s.noNode.Load().err
 		case <-s.agent.ctx.Done():
 			return nil, outbox.ErrClosed
 		}
@@ -138,21 +138,13 @@ func (s *nodes) timeoutError() error {
 	defer s.mu.Unlock()
 	switch {
 	case s.current == nil:
-		return s.noNode.Load()
+		return s.noNode.Load().err
 	case s.accepted.Load() && !s.lastWelcome.HasLeader:
 		return outbox.ErrNoLeader
 	case s.current.isFull():
 		return errNodeFull
 	}
 	return errNoAnswer
-}
-
-// explain appends cause, a problem that an operator has to fix, to the error that clients get while the agent has no
-// node.
-func (s *nodes) explain(cause string) {
-	if current, _ := s.state(); current == nil {
-		s.noNode.Store(outbox.NewError(errNoNode.Code(), errNoNode.Error()+": "+cause))
-	}
 }
 
 // publish makes n, which may be nil, the node to which requests go. It closes no connection.
@@ -163,7 +155,7 @@ func (s *nodes) publish(n *node) {
 		s.failed = s.current.address
 	}
 	if n != nil {
-		s.noNode.Store(errNoNode)
+		s.noNode.Store(noObstacle)
 	}
 	s.setCurrent(n)
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"holdfast/cluster/status"
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/jitter"
 	"holdfast/internal/starttls"
@@ -44,7 +45,7 @@ func (f *search) pollAddress(ctx context.Context, address string) {
 		case errors.Is(n.firstLogin.err, errSlowLogin):
 			authTimeout = loginTimeout
 		default: // retry slowly, because wrong passwords slow down all logins from this host
-			ctxtime.Sleep(ctx, loginInterval+jitter.UpTo(time.Since(begun)/10))
+			ctxtime.Sleep(ctx, loginInterval+jitter.UpTo(min(time.Since(begun)/10, maxDialingInterval)))
 			continue
 		}
 		ctxtime.Sleep(ctx, f.pollPause(begun))
@@ -98,9 +99,10 @@ func (s *nodes) try(ctx context.Context, address string, authTimeout time.Durati
 		return n
 	case ctx.Err() != nil:
 	case err == errNotHoldfast:
-		s.explain(address + " is " + err.Error())
+		s.explain(status.NoNode, address+" is "+err.Error())
 		s.agent.limitedLog.Error("an address in --nodes is "+err.Error(), "node", address)
 	default:
+		s.explainHandshake(address, err)
 		if errors.Is(err, io.EOF) {
 			// The address may be a node's bus port, which closes a client's connection, so suggest checking the port.
 			err = fmt.Errorf("it closed the connection: is this its client port, and does that require TLS? (%w)", err)

@@ -2,7 +2,7 @@ package status
 
 import "time"
 
-// Agent is what a node knows about one agent that is connected to it.
+// Agent is what a node knows about one agent.
 type Agent struct {
 	IP string // where the agent's connections come from
 
@@ -13,7 +13,8 @@ type Agent struct {
 	Release string // "" if unknown
 
 	State   AgentState
-	Refused int       // connections refused since the agent became full; 0 unless State is AgentFull
+	Trouble Trouble   // why State is AgentNotReady or AgentUnknown; "" in any other state
+	Refused int       // connections refused since the agent became full; 0 if it has refused none within RefusingTime
 	Heard   time.Time // when the agent last sent the node anything
 }
 
@@ -22,11 +23,16 @@ type AgentState string
 
 // The states of an agent. A working agent sends its node a health check every second.
 const (
-	AgentUp     AgentState = "up"
-	AgentFull   AgentState = "full"   // it has refused a client at max-clients within RefusingTime
-	AgentSilent AgentState = "silent" // its connections are open, but no node has heard from it for AgentSilentAfter
-	AgentGone   AgentState = "gone"   // it has been silent for AgentGoneAfter, so its host has probably been removed
+	AgentUp       AgentState = "up"
+	AgentFull     AgentState = "full"      // it has refused a client at max-clients within RefusingTime
+	AgentNotReady AgentState = "not-ready" // it contacts the nodes, but cannot serve its applications
+	AgentUnknown  AgentState = "unknown"   // the node cannot tell yet whether it works
+	AgentSilent   AgentState = "silent"    // it has not disconnected, but no node has heard from it for AgentSilentAfter
+	AgentGone     AgentState = "gone"      // it has been silent for AgentGoneAfter, so its host has probably been removed
 )
+
+// Serves reports whether an agent in this state is known to serve its applications.
+func (s AgentState) Serves() bool { return s == AgentUp || s == AgentFull }
 
 // The times that decide an agent's state.
 const (

@@ -21,7 +21,7 @@ func TestNewerPeers(t *testing.T) {
 	openEnded := []string{"PUBLISH", "PUBLISH/shard", "REPORT/denial", "LISTEN/changes/part", "LISTEN/all-changed/part"}
 	lacksOptional := []string{"READ", "READ/local", "READ/transaction", "READ/refused", "READ/refused/answer", "LISTEN/all-changed",
 		"LISTEN", "LISTEN/resume", "LISTEN/message", "LISTEN/loss", "OPEN/answer", "OPEN/follower/answer", "OPEN/fleet/answer",
-		"PULSE", "PULSE/process", "PING", "CALL", "LISTEN/filter"}
+		"PULSE", "PULSE/process", "PULSE/client", "PING", "PING/full", "CALL", "LISTEN/filter"}
 	for label, want := range goldenValues(golden) {
 		if _, isRaw := want.(raw); isRaw || slices.Contains(openEnded, label) || slices.Contains(lacksOptional, label) {
 			continue

@@ -31,8 +31,8 @@
 //
 //	Name       Request, from the agent                              Answer, from the node
 //	PULSE      Keepalive: milliseconds, [host s, port, release s,   raw: the run id of the node's process
-//	           [client s]]
-//	PING       Ping: microseconds, [refused]                        empty
+//	           [client s, [trouble s]]]
+//	PING       Ping: microseconds, [refused, [trouble s]]           empty
 //	RESUME     Resume: user s, secret s, ticket                     empty
 //	OPEN       raw: "source#process" in a migration, else empty     Welcome
 //	TICKET     Identity: secret s                                   Number: the ticket, or 0 if the node issues none

@@ -74,8 +74,10 @@ func goldenValues(golden map[string][]byte) map[string]any {
 	return map[string]any{
 		"PULSE": Keepalive{Interval: 250 * time.Millisecond}, "PULSE/answer": raw("22e170cfeb64c244bfba1520508b399e2fa5d0cf"),
 		"PING": Ping{Distance: 4447 * time.Microsecond}, "PING/answer": raw(""),
-		"PULSE/process": Keepalive{Process: Process{"app1", 6379, "0.6.0"}}, "PING/full": Ping{time.Microsecond, 15},
-		"RESUME": Resume{User: "agent", Secret: golden["RESUME"][7:39], Ticket: 19}, "RESUME/answer": raw(""),
+		"PULSE/process": Keepalive{Process: Process{"app1", 6379, "0.6.0"}}, "PING/full": Ping{Distance: time.Microsecond, Refused: 15},
+		"PULSE/trouble": Keepalive{Process: Process{"app1", 6379, "0.7.0"}, Trouble: "login_refused"},
+		"PING/trouble":  Ping{Distance: time.Microsecond, Trouble: "socket_gone"},
+		"RESUME":        Resume{User: "agent", Secret: golden["RESUME"][7:39], Ticket: 19}, "RESUME/answer": raw(""),
 		"TICKET": Identity{secret("TICKET")}, "TICKET/answer": Number(12),
 		"REGISTER": Identity{secret("REGISTER")}, "REGISTER/answer": Number(8),
 		"RENEW": Identity{secret("RENEW")}, "RENEW/answer": Renewed{Incarnation: 8, Ticket: 12},

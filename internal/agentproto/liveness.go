@@ -4,14 +4,16 @@ import (
 	"math"
 	"time"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm/wire"
 )
 
 // Keepalive is the message of PULSE, the first request on a connection. It also tells the node that the agent speaks protocol 2 or later.
 type Keepalive struct {
-	Interval time.Duration // time between two keepalives while a request runs, at most an hour; 0 asks for none
-	Process  Process       // zero if the agent is of release 0.5.0 or earlier
-	Client   string        // address of the client whose login or dump the connection is for, or ""
+	Interval time.Duration  // time between two keepalives while a request runs, at most an hour; 0 asks for none
+	Process  Process        // zero if the agent is of release 0.5.0 or earlier
+	Client   string         // address of the client whose login or dump the connection is for, or ""
+	Trouble  status.Trouble // why the agent is not ready, if it has no other way to say so; otherwise ""
 }
 
 // Process is what an agent says about itself, so that the nodes can name it to an operator.
@@ -25,13 +27,16 @@ type Process struct {
 func (m Keepalive) Encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(m.Interval.Milliseconds()))
-	if m.Process != (Process{}) || m.Client != "" {
+	if m.Process != (Process{}) || m.Client != "" || m.Trouble != "" {
 		e.String(m.Process.Host)
 		e.Uint(uint64(m.Process.Port))
 		e.String(m.Process.Release)
 	}
-	if m.Client != "" {
+	if m.Client != "" || m.Trouble != "" {
 		e.String(m.Client)
+	}
+	if m.Trouble != "" {
+		e.String(string(m.Trouble))
 	}
 	return e.Buf
 }
@@ -46,21 +51,28 @@ func DecodeKeepalive(message []byte) (Keepalive, error) {
 	if d.Left() > 0 {
 		m.Client = d.String()
 	}
+	if d.Left() > 0 {
+		m.Trouble = status.Trouble(d.String())
+	}
 	return m, d.Err
 }
 
 // Ping is the message of PING, with which an agent measures its round trip to a node.
 type Ping struct {
-	Distance time.Duration // the agent's round-trip time to this node, at most an hour; 0 unless the agent uses the node
-	Refused  uint32        // connections that the agent has refused since it reached max-clients; 0 if it has refused none lately
+	Distance time.Duration  // the agent's round-trip time to this node, at most an hour; 0 unless the agent uses the node
+	Refused  uint32         // connections that the agent has refused since it reached max-clients; 0 if it has refused none lately
+	Trouble  status.Trouble // why the agent is not ready; "" if it is
 }
 
 // Encode returns the message, with the distance in whole microseconds.
 func (m Ping) Encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(m.Distance.Microseconds()))
-	if m.Refused > 0 {
+	if m.Refused > 0 || m.Trouble != "" {
 		e.Uint(uint64(m.Refused))
+	}
+	if m.Trouble != "" {
+		e.String(string(m.Trouble))
 	}
 	return e.Buf
 }
@@ -71,6 +83,9 @@ func DecodePing(message []byte) (Ping, error) {
 	m := Ping{Distance: decodeDuration(&d, time.Microsecond)}
 	if d.Left() > 0 {
 		m.Refused = uint32(decodeUpTo(&d, math.MaxUint32))
+	}
+	if d.Left() > 0 {
+		m.Trouble = status.Trouble(d.String())
 	}
 	return m, d.Err
 }
