@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -51,10 +52,12 @@ type agentHandler func(c *conn, message []byte) ([]byte, error)
 // agentCommand defines a subcommand of AGENT that needs a login. Every ACL user may send it, because the handler checks
 // the permissions for the commands inside the message.
 func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler) localCommand {
+	isWork := !slices.Contains([]string{agentproto.NameOpen, agentproto.NameReady, agentproto.NameProbe}, name)
 	return agentRow(name, flags, summary, func(c *conn, message []byte) ([]byte, error) {
 		if !c.login.authenticated {
 			return nil, c.login.orDenied(errNoAuth)
 		}
+		c.agent.works = c.agent.works || isWork
 		return run(c, message)
 	})
 }
@@ -99,6 +102,10 @@ type fleetNode interface {
 func agentOpen(c *conn, message []byte) ([]byte, error) {
 	noteSource(c, message)
 	now := c.server.node.Membership() // Membership must not block: the agent seeks another node if AGENT OPEN is answered late
+	if !c.agent.opened {
+		info := c.profile.currentInfo()
+		c.server.roster.Arrived(c.agentKey(info.agentProcess()))
+	}
 	c.agent.opened = true
 	user := *c.login.user
 	user.Passwords = nil

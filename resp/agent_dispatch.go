@@ -22,6 +22,7 @@ type agentLink struct {
 	login    *login
 
 	opened       bool                   // the client has sent AGENT OPEN, so it is an agent
+	works        bool                   // the agent has sent a health check or work, which it does only to the node that it uses
 	protocol2    bool                   // the agent has sent AGENT PULSE, so it speaks protocol 2 or later
 	client       string                 // the client for which the agent has opened the connection or sent the current AGENT CALL, or ""
 	stopAnswers  func()                 // stops the stream that AGENT AWAIT has started; nil without one

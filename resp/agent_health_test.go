@@ -2,8 +2,11 @@ package resp
 
 import (
 	"fmt"
+	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,28 +16,89 @@ import (
 	"holdfast/internal/agentproto"
 )
 
-// watchedNodes are two nodes in virtual time that watch their agents.
+// watchedNodes are three nodes in virtual time that watch their agents. They are their own AgentPeers.
 type watchedNodes struct {
 	t         *testing.T
-	servers   [2]*Server
-	listeners [2]*memoryListener
+	servers   [3]*Server
+	listeners [3]*memoryListener
+	files     [3]string
 	questions atomic.Int64 // how often a node has asked the others about agents
+
+	mu sync.Mutex
+	up map[string]*Server // by node id
+}
+
+// watchedStore is the store of one of the watchedNodes.
+type watchedStore struct {
+	*memoryStore
+	nodes *watchedNodes
+	id    string
+}
+
+func (s watchedStore) Membership() Status {
+	now := s.memoryStore.Membership()
+	now.NodeID, now.Members = s.id, nil
+	up := s.nodes.running()
+	for _, id := range []string{"0", "1", "2"} {
+		now.Members = append(now.Members, status.Member{ID: id, Voter: true, Self: id == s.id, Reachable: up[id] != nil})
+	}
+	return now
 }
 
 func withWatchedNodes(t *testing.T, test func(w *watchedNodes)) {
+	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		w := &watchedNodes{t: t}
+		w := &watchedNodes{t: t, up: map[string]*Server{}}
 		for i := range w.servers {
-			w.servers[i], w.listeners[i] = serveInMemory(t, DefaultConfig(), newMemoryStore())
+			w.files[i] = filepath.Join(dir, fmt.Sprint(i))
+			w.start(i)
 		}
-		for _, s := range w.servers {
-			go s.WatchAgents(t.Context(), func(hashes []uint64) []uint64 {
-				w.questions.Add(1)
-				return slices.Concat(w.servers[0].HeardAgents(hashes), w.servers[1].HeardAgents(hashes))
-			})
-		}
+		time.Sleep(time.Second) // the nodes fetch each other's absences
+		w.questions.Store(0)
 		test(w)
 	})
+}
+
+func (w *watchedNodes) start(node int) {
+	s, l := serveInMemory(w.t, DefaultConfig(), watchedStore{newMemoryStore(), w, fmt.Sprint(node)})
+	s.RememberAgents(w.files[node])
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.servers[node], w.listeners[node], w.up[fmt.Sprint(node)] = s, l, s
+	go s.WatchAgents(w.t.Context(), w)
+}
+
+func (w *watchedNodes) stop(nodes ...int) {
+	for _, node := range nodes {
+		w.mu.Lock()
+		delete(w.up, fmt.Sprint(node))
+		w.mu.Unlock()
+		w.servers[node].Close()
+	}
+	synctest.Wait()
+}
+
+func (w *watchedNodes) running() map[string]*Server {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.up)
+}
+
+func (w *watchedNodes) AskHeard(hashes []uint64) map[string][]uint64 {
+	return askRunning(w, func(s *Server) []uint64 { return s.HeardAgents(hashes) })
+}
+
+func (w *watchedNodes) ShareAbsences(absences []AgentAbsence) map[string][]AgentAbsence {
+	return askRunning(w, func(s *Server) []AgentAbsence { return s.ShareAbsences(absences) })
+}
+
+func askRunning[Answer any](w *watchedNodes, ask func(*Server) Answer) map[string]Answer {
+	w.questions.Add(1)
+	answers := map[string]Answer{}
+	for id, s := range w.running() {
+		answers[id] = ask(s)
+	}
+	return answers
 }
 
 // connect opens an agent's connection to a node.
@@ -56,13 +120,13 @@ func keepChecking(d time.Duration, ping agentproto.Ping, conns ...*testClient) {
 	}
 }
 
-// want checks the agents of a node, each written as NAME:PORT/RELEASE/STATE.
+// want checks the agents of a node, each written as NAME:PORT/RELEASE/STATE, and /TROUBLE if it has one.
 func (w *watchedNodes) want(node int, want ...string) {
 	w.t.Helper()
 	synctest.Wait()
 	var got []string
 	for _, a := range w.servers[node].Agents() {
-		got = append(got, fmt.Sprintf("%s:%d/%s/%s", a.Name, a.Port, a.Release, a.State))
+		got = append(got, strings.TrimSuffix(fmt.Sprintf("%s:%d/%s/%s/%s", a.Name, a.Port, a.Release, a.State, a.Trouble), "/"))
 	}
 	if !slices.Equal(got, want) {
 		w.t.Errorf("node %d has the agents %q, want %q", node, got, want)
@@ -74,7 +138,10 @@ var (
 	secondAgent = agentproto.Process{Host: "app", Port: 2, Release: "7"}
 )
 
-const surelySilent = status.AgentSilentAfter + agentWatchInterval
+const (
+	watchTime    = 5 * time.Second // within this time, a node acts on what it sees
+	surelySilent = status.AgentSilentAfter + watchTime
+)
 
 // One of two agents on a host falls silent. The other has an idle connection, which is no fault.
 func TestSilentAgent(t *testing.T) {
@@ -87,7 +154,7 @@ func TestSilentAgent(t *testing.T) {
 		}
 		keepChecking(status.AgentSilentAfter-time.Second, agentproto.Ping{}, working)
 		w.want(0, "app:1/7/up", "app:2/7/up")
-		keepChecking(agentWatchInterval+time.Second, agentproto.Ping{}, working)
+		keepChecking(watchTime+time.Second, agentproto.Ping{}, working)
 		w.want(0, "app:1/7/up", "app:2/7/silent")
 		keepChecking(status.AgentGoneAfter, agentproto.Ping{}, working)
 		w.want(0, "app:1/7/up", "app:2/7/gone")

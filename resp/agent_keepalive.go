@@ -27,7 +27,8 @@ const (
 )
 
 // agentKeepalive answers AGENT PULSE, the first request of an agent of protocol 2 or later, which needs no login. It
-// records who the agent is, turns on keepalives if the agent asks for them, and returns the node's run id.
+// records who the agent is and why it is not ready, turns on keepalives if the agent asks for them, and returns the
+// node's run id.
 func agentKeepalive(c *conn, message []byte) ([]byte, error) {
 	m, err := agentproto.DecodeKeepalive(message)
 	if err != nil || c.agent.protocol2 {
@@ -35,8 +36,9 @@ func agentKeepalive(c *conn, message []byte) ([]byte, error) {
 	}
 	c.agent.protocol2, c.agent.client = true, m.Client
 	if m.Process != (agentproto.Process{}) {
-		process := agentproto.Process{Host: plainWord(m.Process.Host), Port: m.Process.Port, Release: plainWord(m.Process.Release)}
+		process := plainProcess(m.Process)
 		c.profile.update(func(info *clientInfo) { info.process = &process })
+		c.noteComplaint(process, m.Trouble)
 	}
 	if m.Interval > 0 {
 		c.out.keepalive = &keepalive{sock: c.socket, interval: max(m.Interval, minKeepaliveInterval)}

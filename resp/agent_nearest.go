@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"time"
 
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
@@ -14,7 +15,11 @@ func agentPing(c *conn, message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, errAgentMessage
 	}
-	c.profile.update(func(info *clientInfo) { info.distance, info.refused = m.Distance, int(m.Refused) })
+	c.agent.works = c.agent.works || c.agent.opened && !m.Trouble.IsWithoutNode()
+	c.profile.update(func(info *clientInfo) {
+		info.distance = m.Distance
+		info.checked, info.refused, info.trouble = time.Now(), int(m.Refused), m.Trouble.Reported()
+	})
 	return nil, nil
 }
 

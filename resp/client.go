@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/internal/agentproto"
 )
@@ -52,6 +53,9 @@ type clientInfo struct {
 	agent                     bool                // the client is an agent
 	distance                  time.Duration       // round-trip time to this node that the agent has reported: see agentPing
 	refused                   int                 // clients that the agent has lately refused: see agentPing
+	trouble                   status.Trouble      // why the agent is not ready: see agentPing
+	checked                   time.Time           // when the agent has reported refused and trouble
+	agentWorks                bool                // see agentLink.works
 	process                   *agentproto.Process // what the agent has said about itself; nil if nothing
 	store                     Store
 	tracking                  *trackingOptions
@@ -75,7 +79,7 @@ func (c *conn) updateInfo() {
 		}
 		info.watched = len(c.watch.keys)
 		info.tracking = c.subs.trackingOptions()
-		info.agent = c.agent.opened
+		info.agent, info.agentWorks = c.agent.opened, c.agent.works
 		info.store = c.login.store
 		if c.subs.sub != nil {
 			for kind, names := range c.subs.sub.names[:toChanges] {

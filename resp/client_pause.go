@@ -15,12 +15,12 @@ import (
 type pause struct {
 	scriptWrites func(args [][]byte) bool // reports whether a script call may write: see Node.ScriptWrites
 
-	on     atomic.Bool // a pause is in effect; every command checks this before it takes mu
-	mu     sync.Mutex
-	active chan struct{} // closed when the pause ends; nil if there is none
-	until  time.Time
-	all    bool // the pause holds back all commands, and not only writes
-	timer  *time.Timer
+	on           atomic.Bool // a pause is in effect; every command checks this before it takes mu
+	mu           sync.Mutex
+	active       chan struct{} // closed when the pause ends; nil if there is none
+	began, until time.Time
+	all          bool // the pause holds back all commands, and not only writes
+	timer        *time.Timer
 
 	waiting atomic.Int64 // number of clients that wait for the pause to end
 }
@@ -34,7 +34,7 @@ func (p *pause) start(d time.Duration, all bool) {
 	if p.active == nil {
 		active := make(chan struct{})
 		p.active = active
-		p.until, p.all = until, all
+		p.began, p.until, p.all = time.Now(), until, all
 		p.on.Store(true)
 		p.timer = time.AfterFunc(d, func() { p.expire(active) })
 		return
@@ -70,6 +70,16 @@ func (p *pause) end() {
 	p.on.Store(false)
 	close(p.active)
 	p.active = nil
+}
+
+// longPause is the time from which a pause counts as an outage. A health check waits as long for its test write.
+const longPause = 2 * time.Second
+
+// IsPausedLong reports whether CLIENT PAUSE holds back this server's clients, and has done so for seconds.
+func (s *Server) IsPausedLong() bool {
+	s.pause.mu.Lock()
+	defer s.pause.mu.Unlock()
+	return s.pause.active != nil && time.Since(s.pause.began) >= longPause
 }
 
 // wait blocks until the pause lets a write or a read run. It returns false if ctx ends first.

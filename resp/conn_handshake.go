@@ -47,6 +47,7 @@ func (c *conn) handshake(secure tlsConn) error {
 	}
 	if err := c.limitedHandshake(secure); err != nil {
 		c.logHandshake(err)
+		c.noteFailedHandshake(secure)
 		return err
 	}
 	state := secure.ConnectionState()

@@ -23,12 +23,15 @@ type AgentHost struct {
 	Agent       status.Agent
 }
 
-// Report returns an AgentHost for each user of each of Server.Agents. It also returns the last complete download of an
-// RDB file since the node started, or nil if there was none.
+// Report returns an AgentHost for each user of each of Server.Agents, and one without a user for an agent that is not
+// logged in. It also returns the last complete download of an RDB file since the node started, or nil if there was none.
 func Report(s *Server) (agents []AgentHost, last *Dump) {
-	for _, a := range s.judgeAgents(time.Now()) {
-		for _, user := range slices.Sorted(maps.Keys(a.connections)) {
-			agents = append(agents, AgentHost{a.IP, user, a.connections[user], a.distance, a.Agent})
+	for _, a := range s.roster.List() {
+		if len(a.Connections) == 0 {
+			agents = append(agents, AgentHost{Host: a.IP, Agent: a.Agent})
+		}
+		for _, user := range slices.Sorted(maps.Keys(a.Connections)) {
+			agents = append(agents, AgentHost{a.IP, user, a.Connections[user], a.Distance, a.Agent})
 		}
 	}
 	return agents, s.lastDump.Load()

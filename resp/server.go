@@ -21,6 +21,7 @@ import (
 	"holdfast/resp/internal/allowance"
 	"holdfast/resp/internal/backlog"
 	"holdfast/resp/internal/grant"
+	"holdfast/resp/internal/roster"
 )
 
 // Server serves clients of one node or agent, on any number of listeners.
@@ -58,17 +59,18 @@ type Server struct {
 	start      startProgress // of storeStartParameters
 	givenStart startProgress // of storeGivenValues
 	reviewed   reviewCache
-	reports    clientReports            // at a node, the named clients that its agents have reported
-	renamed    chan struct{}            // wakes an agent's reportClients when the named clients change
-	silences   atomic.Pointer[silences] // at a node, the agents that have fallen silent: see WatchAgents
+	reports    clientReports  // at a node, the named clients that its agents have reported
+	renamed    chan struct{}  // wakes an agent's reportClients when the named clients change
+	roster     *roster.Roster // the states of a node's agents; nil at an agent
 
-	runID       string // run_id of INFO: 40 hexadecimal digits, new at each start
-	started     time.Time
-	startupHeap uint64       // heap bytes in use before there were keys or clients
-	waiting     atomic.Int64 // number of clients that are blocked, or in WAIT
-	saving      atomic.Bool  // a client's SAVE or BGSAVE is running
-	dumps       atomic.Int32 // number of RDB files that are being sent
-	lastDump    atomic.Pointer[Dump]
+	runID        string // run_id of INFO: 40 hexadecimal digits, new at each start
+	started      time.Time
+	startupHeap  uint64       // heap bytes in use before there were keys or clients
+	waiting      atomic.Int64 // number of clients that are blocked, or in WAIT
+	saving       atomic.Bool  // a client's SAVE or BGSAVE is running
+	dumps        atomic.Int32 // number of RDB files that are being sent
+	lastDump     atomic.Pointer[Dump]
+	acceptFailed atomic.Int64 // Unix nanoseconds at which a listener last failed to accept a connection
 	// lastHandleID is the latest number that identifies a WATCH, blocked client or staged transaction in the keyspace.
 	lastHandleID atomic.Uint64
 
@@ -120,6 +122,7 @@ type environment struct {
 func New(cfg Config, node Node, log *slog.Logger) *Server {
 	s := newServer(cfg, node, newTable(), log)
 	s.node = node
+	s.roster = roster.New(s.connectedAgents, node.Membership, s.limitedLog)
 	s.setRole(&nodeRole{Node: node, server: s})
 	return s
 }
@@ -254,7 +257,8 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 		default:
 			// Most likely the process has no file descriptors left. Clients that leave free some, so retry: a node that
 			// stopped accepting connections would be useless.
-			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
+			wait = min(max(2*wait, 5*time.Millisecond), maxAcceptPause)
+			s.acceptFailed.Store(time.Now().UnixNano())
 			s.log.Warn("accept", "address", address, "error", err, "retry", wait)
 			select {
 			case <-time.After(wait):
@@ -263,6 +267,14 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 			}
 		}
 	}
+}
+
+// maxAcceptPause is the longest pause before a listener that has failed tries again.
+const maxAcceptPause = time.Second
+
+// CannotAccept reports whether a listener has just failed to accept a connection, as for lack of file descriptors.
+func (s *Server) CannotAccept() bool {
+	return time.Since(time.Unix(0, s.acceptFailed.Load())) < 2*maxAcceptPause
 }
 
 // accept starts to serve a connection, or closes it if there are too many. state is nil for a new connection, and

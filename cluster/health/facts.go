@@ -82,7 +82,9 @@ type Report struct {
 	// RefusedClients is how many connections the node has refused since it reached maxclients. It is 0 if the node has
 	// refused none within status.RefusingTime.
 	RefusedClients int
-	Agents         Agents // the agents that use the node
+	CannotAccept   bool   // the node fails to accept connections, as for lack of file descriptors
+	Paused         bool   // CLIENT PAUSE has held back the node's clients for seconds
+	Agents         Agents // the agents for which the node answers
 
 	Announce string // the node's --announce address for clients; "" if it is not set
 	// CertificateUnfit has the form "for HOST (REASON)" if clients would refuse the node's TLS certificate, and is

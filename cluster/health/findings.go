@@ -71,6 +71,7 @@ const (
 	HandshakesThrottled Cause = "handshakes_throttled"
 	MaxClientsReached   Cause = "maxclients_reached"
 	AgentFull           Cause = "agent_full"
+	AgentNotReady       Cause = "agent_not_ready"
 	AgentSilent         Cause = "agent_silent"
 )
 
@@ -104,7 +105,7 @@ func (f *Facts) findings() []Finding {
 	e.checkSlowness()
 	e.checkDegraded()
 	for _, check := range []func(Member){
-		e.checkState, e.checkStrangers, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock, e.checkHandshakes, e.checkMaxClients,
+		e.checkState, e.checkStrangers, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock, e.checkHandshakes, e.checkClients,
 	} {
 		for _, m := range f.Members {
 			check(m)

@@ -24,6 +24,8 @@ func TestAgentFindings(t *testing.T) {
 		{Agent{Release: "1"}, nil, 0},
 		{Agent{Release: "1", Refused: 3}, []Cause{AgentFull}, 0},
 		{Agent{Release: "1", Silent: true}, []Cause{AgentSilent}, 0},
+		{Agent{Release: "1", NotReady: true, Reason: "its writes fail"}, []Cause{AgentNotReady}, 0},
+		{Agent{Release: "1", Unknown: true, Reason: "too few nodes answer"}, nil, 1},
 		{Agent{Release: "0", Gone: true}, nil, 1},
 		{Agent{Release: "2"}, nil, 1},
 		{Agent{Release: "", Silent: true}, []Cause{AgentSilent}, 1},
@@ -31,6 +33,9 @@ func TestAgentFindings(t *testing.T) {
 		f := well(3)
 		test.agent.Host = "app7"
 		f.Members[1].Agents = SummarizeAgents([]Agent{{Host: "app1", Release: "1"}, test.agent}, "1")
+		if level := f.Judge().Level; level == Critical {
+			t.Errorf("%+v: one agent makes the cluster's health critical", test.agent)
+		}
 		texts := f.AgentHints()
 		if got := causes(f); !slices.Equal(got, test.want) || len(texts) != test.hints {
 			t.Errorf("%+v: got %v and the hints %q, want %v and %d hints", test.agent, got, texts, test.want, test.hints)
@@ -51,6 +56,38 @@ func TestMaxClientsFinding(t *testing.T) {
 	f.Members[2].RefusedClients = 1
 	if got := f.Judge().Findings; len(got) != 1 || got[0].Cause != MaxClientsReached || got[0].Node != "c" || got[0].Level != Warning {
 		t.Errorf("got %+v, want a warning about c", got)
+	}
+}
+
+// The test write succeeds at a node that keeps its clients waiting.
+func TestNodeThatServesNoClient(t *testing.T) {
+	for want, report := range map[Cause]func(*Report){
+		WriteFailed:       func(r *Report) { r.Paused = true },
+		MaxClientsReached: func(r *Report) { r.CannotAccept = true },
+	} {
+		f := well(3)
+		report(&f.Members[2].Report)
+		if got := f.Judge().Findings; len(got) != 1 || got[0].Cause != want || got[0].Node != "c" {
+			t.Errorf("got %+v, want %s at c", got, want)
+		}
+	}
+}
+
+// Thousands of agents with one trouble are one finding, which gives the reason and a remedy.
+func TestUnreadyAgentsAreGroupedByReason(t *testing.T) {
+	f := well(3)
+	for i := range f.Members {
+		var agents []Agent
+		for n := range 2000 {
+			reason := fmt.Sprint("reason ", n%2)
+			agents = append(agents, Agent{Host: fmt.Sprint("app", i, "-", n), Release: "1", NotReady: true, Reason: reason, Remedy: "Fix " + reason})
+		}
+		f.Members[i].Agents = SummarizeAgents(agents, "1")
+	}
+	got := f.Judge().Findings
+	if len(got) != 2 || !strings.HasPrefix(got[0].Summary, "3000 agents, on app0-0, ") || len(got[0].Summary) > 300 ||
+		!strings.Contains(got[0].Summary, "reason 0") || !strings.Contains(got[1].Remedy, "Fix reason 1") {
+		t.Errorf("got %+v", got)
 	}
 }
 

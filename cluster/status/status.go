@@ -119,7 +119,7 @@ func (s *Status) Numbers() []Number {
 		{"voters", "Members of the cluster that vote.", float64(s.Voters)},
 		{"failures_tolerated", "Voters that can fail without loss of quorum. Only voters that acknowledge entries count.",
 			float64(s.FailuresTolerated())},
-		{"agents", "Agents that are running, or were killed in the last minute.", float64(s.Agents)},
+		{"agents", "Registrations of agents: one for each login under which an agent writes, until a minute after it was killed or fell silent. It does not say whether they serve.", float64(s.Agents)},
 		{"waiting_clients", "Blocked clients of all nodes, as in BLPOP.", float64(s.Waiting)},
 		{"touches_without_log", "Commands that were answered without a log entry, because of the policy touch.", float64(s.Counts.Touches)},
 		{"session_keys", "Keys under a session policy.", float64(sessions.Keys)},

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"os"
 	"runtime"
 	"strings"
@@ -111,28 +110,28 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	setup.upstream.Listener = listener
 	setup.upstream.Port = uint16(setup.resp.Port)
 	setup.upstream.Refused = listener.RefusedClients
+	front := &frontCheck{link: listener}
+	if a.UnixSocket != "" {
+		front.watchSocket(a.UnixSocket)
+	}
+	setup.upstream.Unready = front.unready
 	nodes, err := agent.Open(setup.upstream)
 	if err != nil {
 		return err
 	}
-	health := nodes.Health
 	if a.MigrateFrom != "" {
 		setup.relay.Cluster = sidecar.Upstream(nodes.User)
 		setup.relay.Server = listener.Server
 		relay := migrate.NewRelay(setup.relay)
 		defer relay.Close()
 		listener.Relay = relay
-		health = func() agent.Health {
-			h := nodes.Health()
-			h.Err = cmp.Or(h.Err, relay.Ready())
-			return h
-		}
+		front.relay.Store(relay)
 	}
 	server := listener.NewServer(setup.resp, nodes, log)
 	go memory.follow(server, log)
 	awaitLimits(nodes, log)
 	attachClients(server, store, ports, log)
-	httpServer := web.NewServer(web.AgentHandler(health, server), log, agentHTTPConns)
+	httpServer := web.NewServer(web.AgentHandler(nodes.Health, server), log, agentHTTPConns)
 	defer httpServer.Close()
 	failed := ports.serve(server, httpServer)
 	logLocalUsers(&setup.resp, log)

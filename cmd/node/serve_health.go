@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
@@ -17,9 +18,13 @@ import (
 	"holdfast/resp"
 )
 
+// silentAgentsFile, in the data directory, lets a node list the silent agents after a restart.
+const silentAgentsFile = "silent-agents.json"
+
 // describeHealth registers a callback that adds to the node's health reports what package cluster does not know, such
 // as flags, the TLS certificates of the client ports, and backups. secure and schedule may be nil.
 func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secure certs.Source, schedule *backups.Schedule) {
+	server.RememberAgents(filepath.Join(s.Dir, silentAgentsFile))
 	shared := s.sharedSettings()
 	node.Describe(func(r *health.Report) {
 		r.Stopping = r.Stopping || server.Leaving()
@@ -42,6 +47,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 		}
 		r.ThrottlesHandshakes = time.Since(server.Handshakes().LastThrottled) < health.ThrottlingTime
 		r.RefusedClients = server.RefusedClients()
+		r.CannotAccept, r.Paused = server.CannotAccept(), server.IsPausedLong()
 		r.Agents = summarizeAgents(server.Agents())
 		if schedule == nil {
 			return

@@ -294,11 +294,11 @@ groups:
           runbook: docs/operate/agents.md#the-health-of-all-agents
 
       - alert: HoldfastAgentSilent
-        expr: max by (job, namespace) (holdfast_health{cause="agent_silent"})
+        expr: max by (job, namespace) (holdfast_health{cause=~"agent_silent|agent_not_ready"})
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "An agent of {{ $labels.job }} has fallen silent; holdfast status names its host."
+          summary: "An agent of {{ $labels.job }} has fallen silent or cannot serve; holdfast status names its host."
           runbook: docs/operate/agents.md#the-health-of-all-agents
 
       - alert: HoldfastAgentLatencyHigh

@@ -607,7 +607,18 @@ tests:
         eval_time: 30m
         exp_alerts:
           - exp_labels: {job: holdfast, namespace: ns, severity: warning}
-            exp_annotations: {summary: "An agent of holdfast has fallen silent; holdfast status names its host.", runbook: "docs/operate/agents.md#the-health-of-all-agents"}
+            exp_annotations: {summary: "An agent of holdfast has fallen silent or cannot serve; holdfast status names its host.", runbook: "docs/operate/agents.md#the-health-of-all-agents"}
+
+  - name: AgentCannotServe
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="agent_not_ready"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: HoldfastAgentSilent
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "An agent of holdfast has fallen silent or cannot serve; holdfast status names its host.", runbook: "docs/operate/agents.md#the-health-of-all-agents"}
 
   - name: LatencyHigh
     interval: 1m

@@ -12,7 +12,7 @@ import (
 
 // safeCauses are the findings whose summaries are kept. The others can quote prefixes, user ids or the errors of backups, so
 // a report has only their cause, level and node.
-var safeCauses = allow(`address_shared agent_full agent_silent certificate_expired certificate_expiring certificate_last_day
+var safeCauses = allow(`address_shared agent_full agent_not_ready agent_silent certificate_expired certificate_expiring certificate_last_day
 	clock_skew disk_nearly_full disk_unfit disks_slow disputed diverged handshakes_throttled link_down link_slow log_clock_ahead
 	maxclients_reached member_behind member_cut_off member_down member_silent member_slow member_stopping network_slow no_leader
 	no_quorum not_joined processor_slow separate_clusters snapshot_failed two_histories version_held_back write_failed`)

@@ -87,7 +87,7 @@ func (s Files) load() (Configs, error) {
 	}
 	c := Configs{
 		Expiry:  pair.Leaf.NotAfter,
-		clients: &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12, ClientAuth: s.Clients},
+		clients: &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12, ClientAuth: s.Clients, GetConfigForClient: noteOffer},
 		http:    &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
 	}
 	issuer := pair.Leaf.RawIssuer

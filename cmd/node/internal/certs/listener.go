@@ -59,7 +59,25 @@ type redirectConn struct {
 	net.Conn
 	reader io.Reader
 	writer io.Writer
+
+	offered []string // the application protocols in the client's handshake: see noteOffer
 }
+
+// noteOffer is a function for tls.Config.GetConfigForClient that changes nothing. It records the application protocols that
+// the client offers, by which package resp recognizes an agent whose handshake fails.
+func noteOffer(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	conn := hello.Conn
+	if reread, ok := conn.(*rereadConn); ok {
+		conn = reread.Conn
+	}
+	if below, ok := conn.(*redirectConn); ok && len(hello.SupportedProtos) == 1 { // an agent offers only one
+		below.offered = hello.SupportedProtos
+	}
+	return nil, nil
+}
+
+// OfferedProtocols returns what noteOffer has recorded. It must not run concurrently with the handshake.
+func (c *redirectConn) OfferedProtocols() []string { return c.offered }
 
 func (c *redirectConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
 

@@ -33,11 +33,12 @@ type mayStop struct {
 	Reason string `json:"reason"`
 }
 
-// withHealth returns m with the fields Up, State, Acknowledges and MayStop filled in from the results of the health
-// check. A member that has joined since that check counts as down.
+// withHealth returns m with the fields Up, Lag, Diverged, State, Acknowledges and MayStop filled in from the results of
+// the health check, on which the findings rest too. A member that has joined since that check counts as down.
 func (m member) withHealth(facts *health.Facts) member {
 	known, _ := facts.Member(m.ID)
-	m.Up = known.Answers
+	m.Up, m.Lag = known.Answers, known.Lag
+	m.Diverged = m.Diverged || known.Diverged
 	m.State = facts.State(known)
 	m.Acknowledges = facts.Acknowledges(known)
 	m.MayStop.Yes, m.MayStop.Reason = facts.MayStop(m.ID)
@@ -73,13 +74,10 @@ func describeCluster(r *request) (any, error) {
 		}
 		if own, ok := reports[m.ID]; ok {
 			own.Latency = status.Histogram{}
-			if r.Form.Get("agents") == "0" {
+			if r.Form.Get("agents") == "0" || own.stale {
 				own.Agents = nil
 			}
-			// number of committed log entries that this member does not yet know to be committed
-			unknown := max(reports[s.LeaderID].Commit, own.Commit) - own.Commit
 			shown.Report = &own
-			shown.Lag = own.Lag + unknown
 		}
 		members = append(members, shown.withHealth(facts))
 	}

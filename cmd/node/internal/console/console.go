@@ -16,6 +16,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/cluster/lograte"
 	"holdfast/cmd/node/backups"
+	"holdfast/cmd/node/internal/fleet"
 	"holdfast/internal/audit"
 	"holdfast/resp"
 )
@@ -56,7 +57,7 @@ type Console struct {
 	userRates   userRates                     // of this node
 	load        cached[map[string][]userRate] // the answers to pollLoad
 	memory      cached[object]
-	fleet       cached[fleet]
+	fleet       cached[fleet.Fleet]
 	own         atomic.Pointer[report] // this node's prepared report for the other consoles: see refresh
 	refreshing  atomic.Bool
 
@@ -75,7 +76,7 @@ func New(cfg Config) *Console {
 	c.running.Go(func() { cfg.Server.Serve(c.pipes) })
 	cfg.Node.AnswerPolls(c.answerPoll)
 	c.running.Go(c.recordHistory)
-	c.running.Go(func() { cfg.Server.WatchAgents(c.ctx, c.askWhoIsHeard) })
+	c.running.Go(func() { cfg.Server.WatchAgents(c.ctx, agentPeers{c}) })
 	return c
 }
 

@@ -3,15 +3,18 @@ package console
 import (
 	"encoding/json"
 	"time"
+
+	"holdfast/resp"
 )
 
 // These are the kinds of question that a console puts to all nodes with Node.Poll. A question is its kind and JSON, and
 // an answer is JSON. A node does not answer a kind that it does not know.
 const (
-	pollSample byte = iota + 1 // a time in Unix milliseconds -> sample, with the completed minutes since that time
-	pollHeard                  // hashes of agents -> those that the node hears: see resp.Server.WatchAgents
-	pollLoad                   // nothing -> the userRate of the busiest ACL users
-	pollDebug                  // nothing -> the node's bug report: see collectDebug
+	pollSample   byte = iota + 1 // a time in Unix milliseconds -> sample, with the completed minutes since that time
+	pollHeard                    // hashes of agents -> those that the node hears: see resp.Server.WatchAgents
+	pollLoad                     // nothing -> the userRate of the busiest ACL users
+	pollDebug                    // nothing -> the node's bug report: see collectDebug
+	pollAbsences                 // records of quiet agents -> those that the asking node lacks
 )
 
 // answerPoll answers a poll from any node's console, including this one's.
@@ -19,6 +22,7 @@ func (c *Console) answerPoll(question []byte) []byte {
 	var answer any
 	var since int64
 	var hashes []uint64
+	var absences []resp.AgentAbsence
 	switch {
 	case len(question) == 0:
 		return nil
@@ -26,6 +30,8 @@ func (c *Console) answerPoll(question []byte) []byte {
 		answer = c.sample(since)
 	case question[0] == pollHeard && json.Unmarshal(question[1:], &hashes) == nil:
 		answer = c.Server.HeardAgents(hashes)
+	case question[0] == pollAbsences && json.Unmarshal(question[1:], &absences) == nil:
+		answer = c.Server.ShareAbsences(absences)
 	case question[0] == pollLoad:
 		answer = c.userRates.current(c.Server.LoadByUser)
 	case question[0] == pollDebug:

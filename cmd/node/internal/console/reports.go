@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/cluster/status"
+	"holdfast/cmd/node/internal/fleet"
 	"holdfast/resp"
 )
 
@@ -54,8 +55,9 @@ type report struct {
 	DiskSize    uint64  `json:"diskSize"`
 	DiskError   string  `json:"diskError"`
 	Certificate int64   `json:"certificate"` // the earlier expiry of the node's certificates for clients and for peers
-	Agents      []agent `json:"agents"`
-	Backup      *backup `json:"backup"` // the last backup downloaded from this node; nil if there is none
+	Backup      *backup `json:"backup"`      // the last backup downloaded from this node; nil if there is none
+
+	Agents []fleet.Row `json:"agents"` // nil in the API if they are unknown, or were not asked for
 
 	Scheduled *scheduled `json:"scheduled"` // the state of the scheduled backups; nil without a schedule
 

@@ -13,6 +13,7 @@ import (
 	"text/tabwriter"
 
 	"holdfast/cluster/health"
+	"holdfast/cmd/node/internal/fleet"
 )
 
 // statusCommand is "holdfast status", which prints the cluster's health and members, like the web console's overview.
@@ -71,7 +72,7 @@ type memberView struct {
 	Report                            *struct {
 		Version             string
 		Memory, MemoryLimit int64
-		Agents              []agentView
+		Agents              []fleet.Row
 	}
 }
 
@@ -96,8 +97,8 @@ func (v *clusterView) print(out io.Writer) error {
 	}
 	fmt.Fprintln(out)
 	err := printMembers(out, v.Members)
-	if releases := agentReleases(v.Members); releases != "" {
-		fmt.Fprintf(out, "\n%s\n", releases)
+	if agents := describeFleet(fleetOf(v.Members)); agents != "" {
+		fmt.Fprintf(out, "\n%s\n", agents)
 	}
 	if v.Checked != "" {
 		fmt.Fprintf(out, "\n%s\n", terminalSafe(v.Checked))
@@ -108,6 +109,7 @@ func (v *clusterView) print(out io.Writer) error {
 func printMembers(out io.Writer, members []memberView) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tADDRESS\tROLE\tSTATE\tLAG\tMEMORY\tAGENTS\tVERSION")
+	serving := fleetOf(members).Serving
 	for _, m := range members {
 		figures := "-\t-\t-\t-" // placeholders for a node that is down, whose last figures are stale
 		if r := m.Report; r != nil && m.Up {
@@ -115,7 +117,11 @@ func printMembers(out io.Writer, members []memberView) error {
 			if r.MemoryLimit > 0 {
 				memory += fmt.Sprint("/", r.MemoryLimit>>20)
 			}
-			figures = fmt.Sprintf("%d\t%s MiB\t%d\t%s", m.Lag, memory, len(m.workingAgents()), terminalSafe(r.Version))
+			agents := "-"
+			if count, known := serving[m.ID]; known {
+				agents = strconv.Itoa(count)
+			}
+			figures = fmt.Sprintf("%d\t%s MiB\t%s\t%s", m.Lag, memory, agents, terminalSafe(r.Version))
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", terminalSafe(m.ID), terminalSafe(cmp.Or(m.Address, "-")), m.role(), m.state(), figures)
 	}

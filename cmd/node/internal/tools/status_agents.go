@@ -7,52 +7,70 @@ import (
 	"strings"
 
 	"holdfast/cluster/status"
+	"holdfast/cmd/node/internal/fleet"
 	"holdfast/internal/release"
 )
 
-// agentView is an agent in a member's report, which has an equal entry for each ACL user of that agent.
-type agentView struct {
-	Host, Name, Release string
-	Port                int
-	State               status.AgentState // "" if the member is of release 0.5.0 or earlier
+func fleetOf(members []memberView) fleet.Fleet {
+	var nodes []fleet.Node
+	for _, m := range members {
+		n := fleet.Node{ID: m.ID}
+		if r := m.Report; r != nil {
+			n.Release, n.Rows, n.Answers = r.Version, r.Agents, r.Agents != nil && m.Up
+		}
+		nodes = append(nodes, n)
+	}
+	return fleet.Of(nodes)
 }
 
-// workingAgents returns the distinct agents that a member serves. It leaves out those that are silent.
-func (m memberView) workingAgents() map[agentView]bool {
-	agents := map[agentView]bool{}
-	if m.Report == nil || !m.Up {
-		return agents
+// describeFleet returns sentences that count the agents, or "" if the nodes that answer have none.
+func describeFleet(f fleet.Fleet) string {
+	if len(f.Agents) == 0 {
+		return ""
 	}
-	for _, a := range m.Report.Agents {
-		if a.State != status.AgentSilent && a.State != status.AgentGone {
-			agents[a] = true
+	sentences := []string{"Agents: " + servingReleases(f) + "."}
+	var others []string
+	for _, state := range []status.AgentState{status.AgentNotReady, status.AgentSilent, status.AgentUnknown, status.AgentGone} {
+		count := 0
+		for _, a := range f.Agents {
+			if a.State == state {
+				count++
+			}
+		}
+		if count > 0 {
+			others = append(others, fmt.Sprintf("%d %s", count, state))
 		}
 	}
-	return agents
+	if len(others) > 0 {
+		sentences = append(sentences, "Besides: "+strings.Join(others, ", ")+".")
+	}
+	if len(f.Unanswered) > 0 {
+		sentences = append(sentences, "Unknown for lack of an answer: those at "+terminalSafe(strings.Join(f.Unanswered, ", "))+".")
+	}
+	return strings.Join(sentences, " ")
 }
 
-// agentReleases returns a sentence that counts the working agents by release, or "" if there are none.
-func agentReleases(members []memberView) string {
-	agents := map[agentView]bool{}
-	for _, m := range members {
-		maps.Copy(agents, m.workingAgents())
-	}
-	counts := map[string]int{}
-	for a := range agents {
+// servingReleases counts the agents that serve by release.
+func servingReleases(f fleet.Fleet) string {
+	counts, left := map[string]int{}, 0
+	for _, a := range f.Agents {
+		if !a.Serves() {
+			continue
+		}
+		left++
 		if a.State == "" {
 			counts["unknown release, at nodes that do not report it"]++
 		} else {
 			counts["release "+terminalSafe(release.Name(a.Release))]++
 		}
 	}
-	if len(counts) == 0 {
-		return ""
+	if left == 0 {
+		return "none serves"
 	}
 	const maxReleases = 6
 	releases := slices.Sorted(maps.Keys(counts))
 	slices.SortStableFunc(releases, func(a, b string) int { return counts[b] - counts[a] })
 	var parts []string
-	left := len(agents)
 	for _, name := range releases[:min(len(releases), maxReleases)] {
 		parts = append(parts, fmt.Sprintf("%d of %s", counts[name], name))
 		left -= counts[name]
@@ -60,5 +78,5 @@ func agentReleases(members []memberView) string {
 	if left > 0 {
 		parts = append(parts, fmt.Sprintf("%d of further releases", left))
 	}
-	return "Agents: " + strings.Join(parts, "; ") + "."
+	return strings.Join(parts, "; ")
 }

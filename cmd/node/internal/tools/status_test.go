@@ -19,7 +19,7 @@ func TestStatusTable(t *testing.T) {
 		{"id": "a", "address": "a:6379", "up": true, "leader": true, "voter": true, "report": {"version": "1", "memory": 3145728, "memoryLimit": 8388608, "agents": [
 			{"name": "app1", "user": "shop", "state": "up", "release": "1"}, {"name": "app1", "user": "blog", "state": "up", "release": "1"},
 			{"name": "app2", "state": "full", "release": "1"}, {"name": "app3", "state": "silent", "release": "1"},
-			{"name": "app4", "state": "up"}]}},
+			{"name": "app4", "state": "up"}, {"name": "app5", "state": "not-ready", "release": "1"}]}},
 		{"id": "b", "voter": true, "report": {"version": "1"}},
 		{"id": "c", "address": "c:6379", "up": true, "voter": true, "lag": 7, "report": {"agents": [{}], "version": "\u001b[2J"}},
 		{"id": "d", "address": "d:6379", "up": true, "diverged": true},
@@ -41,7 +41,8 @@ c   c:6379   voter      up           7    0 MiB    1       "\x1b[2J"
 d   d:6379   non-voter  quarantined  -    -        -       -
 e   -        voter      silent       -    -        -       -
 
-Agents: 2 of release 1; 1 of release 0.5.0 or earlier; 1 of unknown release, at nodes that do not report it.
+Agents: 2 of release 1; 1 of release 0.5.0 or earlier; 1 of unknown release, at nodes that do not report it. ` +
+		`Besides: 1 not-ready, 1 silent. Unknown for lack of an answer: those at b, d, e.
 `
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", &out, want)

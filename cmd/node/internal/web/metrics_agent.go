@@ -16,7 +16,7 @@ func AgentMetrics(health func() agent.Health, server *resp.Server) http.Handler 
 		m.server(server)
 		m.routes(routes.Totals{routes.TouchRead: h.TouchReads})
 		m.gauge("has_node", "Whether the agent uses a node.", flag(h.HasNode))
-		m.gauge("ready", "Whether /readyz succeeds: that node knows a leader, accepts the agent's login and runs its writes.", flag(h.Err == nil))
+		m.gauge("ready", "Whether /readyz succeeds: clients can connect, and that node knows a leader, accepts the agent's login and runs its writes.", flag(h.Err == nil))
 		m.gauge("password_refused", "Whether the nodes refuse the agent's own password. It may still serve, but not after a restart.",
 			flag(h.PasswordRefused))
 		m.counter("failovers_total", "Times that the agent lost its node, or left one that did not serve it.", float64(h.Failovers))
