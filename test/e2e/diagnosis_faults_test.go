@@ -33,10 +33,18 @@ var diagnosedFaults = []struct {
 	{"huge values", (*patient).writeHugeValues},
 	{"full agent", (*patient).fillAgent},
 	{"silent agent", (*patient).silenceAgent},
+	{"agent of another cluster", (*patient).strandAgent},
+	{"agent with a refused login", (*patient).lockAgentOut},
+	{"agent without its socket", (*patient).removeAgentSocket},
+	{"agent without descriptors", (*patient).takeAgentDescriptors},
+	{"paused agent", (*patient).pauseAgent},
 }
 
-// hiccup adds what must not count as a fault: more load, a blocked client, and a single slow sync at every node.
+// hiccup adds what must not count as a fault: more load, a blocked client, a single slow sync at every node, a client
+// with a wrong password, and an agent that comes and goes.
 func (p *patient) hiccup() []diagnosis {
+	p.agent.Do("AUTH", "shop", "wrong")
+	must(p.T, suite.StartAgent(p.T, p.Cluster, 2).Stop())
 	p.send(p.anyServer(), "shop", 8, []string{"SET", "page", "view"}, []string{"GET", "page"})
 	p.send(p.anyServer(), "shop", 1, []string{"BLPOP", "jobs", "0"})
 	p.delayDisks(time.Second, p.Nodes...)

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,13 +69,14 @@ func diagnoseFault(t *testing.T, inject func(*patient) []diagnosis, seed uint64)
 type diagnosis struct {
 	Cause      health.Cause
 	Node, User string
+	Reason     string // why an agent is not ready
 }
 
 // diagnosedCauses are the causes that explain slow or failing pages. Others, such as a nearly full disk, depend on the
 // machine.
 var diagnosedCauses = []health.Cause{
 	health.DisksSlow, health.NetworkSlow, health.ProcessorSlow, health.MemberSlow, health.LinkSlow,
-	health.AgentFull, health.AgentSilent, health.MaxClientsReached,
+	health.AgentFull, health.AgentNotReady, health.AgentSilent, health.MaxClientsReached,
 }
 
 // diagnose runs holdfast status against a random node.
@@ -88,7 +90,11 @@ func (p *patient) diagnose() (found []diagnosis, summary string, err error) {
 	}
 	for _, f := range status.Health.Findings {
 		if slices.Contains(diagnosedCauses, f.Cause) {
-			found = append(found, diagnosis{f.Cause, f.Node, f.User})
+			d := diagnosis{Cause: f.Cause, Node: f.Node, User: f.User}
+			if f.Cause == health.AgentNotReady {
+				_, d.Reason, _ = strings.Cut(strings.TrimSuffix(f.Summary, "."), ": ")
+			}
+			found = append(found, d)
 			summary += f.Summary + " "
 		}
 	}
