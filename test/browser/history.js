@@ -66,9 +66,10 @@ await run({
       const agents = [{ ...agent, name: 'web1', state: 'full', refused: 15 }, { ...agent, name: 'web2', state: 'silent', heard: Date.now() },
         { ...agent, name: 'web3', state: 'up', release: undefined, otherRelease: true }].filter((a) => a.name.includes(wanted))
       const counts = { up: 4998, full: 1, silent: 1, otherRelease: 1 }
-      return call.fulfill({ json: { agents, matching: wanted ? agents.length : 5000, total: 5000, counts, nodes: { n1: 5000 } } })
+      return call.fulfill({ json: { agents, matching: wanted ? agents.length : 5000, total: 5000, counts, nodes: { n1: 5000 }, unanswered: ['n3'] } })
     })
     for (const text of ['5,000 agents', '1 silent', 'refused 15 clients', '0.5.0 or earlier', 'The first 3 of 5,000']) await sees(text, region('Agents'))
+    await sees('The agents at n3 are unknown', region('Agents'))
     await check('day-cluster')
     await page.getByLabel('Host name or address').fill('web2')
     await region('Agents').getByText('web1').waitFor({ state: 'detached' })
