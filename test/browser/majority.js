@@ -1,6 +1,6 @@
 // Takes the majority away under the console, and gives it back.
 import assert from 'node:assert/strict'
-import { check, cluster, dialog, logIn, page, press, redis, run, sees, urls, visit } from './chromium.js'
+import { check, cluster, dialog, logIn, outcomes, page, press, redis, run, sees, urls, visit } from './chromium.js'
 
 const controls = page.locator('#view').locator('button, input, select, a:not([href="#cluster"])') // the banner links to the health
 const views = { Sessions: 'Find sessions', Keys: 'Search', 'Slow log': 'Refresh', Cluster: 'Download a backup' }
@@ -41,6 +41,29 @@ await run({
       await visit(name)
       await sees(control, page.getByRole('button'))
     }
+  },
+
+  async 'a revoke that is under way keeps its outcome'() {
+    await redis('POLICY', 'PRESET', 'express')
+    await visit('Sessions')
+    await page.getByLabel('User id').fill('ada')
+    await press('Find sessions')
+    await press('Revoke')
+    await page.route('**/api/v1/sessions/revoke', async (call) => {
+      await cluster('kill', 'n2', 'n3')
+      await call.continue()
+    })
+    await press('Revoke', dialog)
+    await sees(/needs a majority/i)
+    const outcome = await outcomes.getByRole('alert').innerText()
+    assert.match(outcome, /(Refused|Outcome unknown): Revoke session/)
+    await check('no-majority-outcome')
+    await cluster('start')
+    await sees('Find sessions', page.getByRole('button'))
+    await sees('Revoke session', outcomes)
+    if (outcome.includes('Refused')) assert.equal(await redis('SESSION', 'COUNT', 'ada'), 1)
+    await redis('SET', 'only', 'one')
+    await redis('DEL', `sess:${'1'.repeat(32)}`)
   },
 
   async 'a user without INFO logs in meanwhile'() {

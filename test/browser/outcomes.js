@@ -108,7 +108,7 @@ async function judgeAction(row) {
 }
 
 async function judgeQuestion(row) {
-  const refusal = row.refusal ?? /no permissions|Not permitted/
+  const refusal = row.refusal ?? /no permissions|Not permitted|may not read the key/
   await sees(!says ? row.done : says === 'Refused' ? refusal : row.silence ?? 'The node does not answer', row.within)
   if (says && row.previous) assert.equal(await row.within.getByText(row.previous).count(), 0)
   await repair?.()
