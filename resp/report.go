@@ -24,8 +24,8 @@ type AgentHost struct {
 }
 
 // Report returns an AgentHost for each user of each of Server.Agents, and one without a user for an agent that is not
-// logged in. It also returns the last complete download of an RDB file since the node started, or nil if there was none.
-func Report(s *Server) (agents []AgentHost, last *Dump) {
+// logged in.
+func Report(s *Server) (agents []AgentHost) {
 	for _, a := range s.roster.List() {
 		if len(a.Connections) == 0 {
 			agents = append(agents, AgentHost{Host: a.IP, Agent: a.Agent})
@@ -34,10 +34,10 @@ func Report(s *Server) (agents []AgentHost, last *Dump) {
 			agents = append(agents, AgentHost{a.IP, user, a.Connections[user], a.Distance, a.Agent})
 		}
 	}
-	return agents, s.lastDump.Load()
+	return agents
 }
 
-// LastDump returns the last RDB file that the server has sent, or nil. Unlike Report, it costs nothing.
+// LastDump returns the last complete download of an RDB file since the node started, or nil if there was none.
 func (s *Server) LastDump() *Dump { return s.lastDump.Load() }
 
 // Parameter returns what CONFIG GET shows for the parameter with this name, and false if there is no such parameter.

@@ -66,7 +66,7 @@ func TestDistanceIsShown(t *testing.T) {
 		if !regexp.MustCompile(`agent_node:` + s.leader().name + `\s+agent_node_distance_usec:[4-7]\d\d\d\s+agent_moves:\d`).MatchString(info) {
 			s.find("INFO says %s", info)
 		}
-		agents, _ := resp.Report(s.leader().alive().server)
+		agents := resp.Report(s.leader().alive().server)
 		if len(agents) != 2 || agents[0].Distance != agents[1].Distance || agents[0].Distance < 2*acrossZones || agents[0].Distance > 4*acrossZones {
 			s.find("the leader reports %+v", agents)
 		}
@@ -88,7 +88,7 @@ func TestMovesUnderLoad(t *testing.T) {
 			finish()
 			time.Sleep(time.Second)
 			for _, other := range s.others(h) {
-				if agents, _ := resp.Report(other.alive().server); len(agents) > 0 {
+				if agents := resp.Report(other.alive().server); len(agents) > 0 {
 					s.find("after the move to %s, %s still has %+v", h, other, agents)
 				}
 			}

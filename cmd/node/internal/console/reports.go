@@ -111,8 +111,7 @@ func (c *Console) report() *report {
 	if !expires.IsZero() {
 		r.Certificate = expires.UnixMilli()
 	}
-	agents, _ := resp.Report(c.Server)
-	r.Agents = describeAgents(agents)
+	r.Agents = describeAgents(resp.Report(c.Server))
 	r.Backup = c.ownDownload()
 	if c.Backups != nil {
 		r.Scheduled = c.scheduled()
