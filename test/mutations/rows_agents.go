@@ -16,7 +16,7 @@ var agentHealthMutations = []mutation{
 		pkg: "resp", test: "TestComplaintCannotBlameWorkingAgent",
 	}, {
 		name: "agent health: every node lists a stray",
-		file: "resp/internal/roster/watch.go", old: " || heard[hash] && id < a.self", new: "",
+		file: "resp/internal/roster/watch.go", old: "id < a.self", new: "id == a.self",
 		pkg: "resp", test: "TestAgentThatOnlySeeks",
 	}, {
 		name: "agent health: a minority calls an agent silent",
