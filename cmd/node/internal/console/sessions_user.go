@@ -37,6 +37,9 @@ func listSessions(r *request) (any, error) {
 	}
 	covered := r.coverage("LIST")
 	covered.isRestricted = covered.isRestricted || history.isRestricted
+	if history.fields["since"] != nil && r.console.Node.Status().Version < fsm.VersionExactHistory {
+		covered.notes = append(covered.notes, inexactHistoryNote)
+	}
 	answer := covered.fields()
 	answer["total"], answer["sessions"] = total, objectsOf(listed[max(0, len(listed)-maxListedSessions):])
 	maps.Copy(answer, history.fields)
@@ -48,6 +51,9 @@ func listSessions(r *request) (any, error) {
 	}
 	return answer, nil
 }
+
+const inexactHistoryNote = "Until the upgrade is finished, it is unknown whether the history is complete: " +
+	"it can lack a mass ending, and the time before a policy."
 
 // endedSessions is what the history has of a user.
 type endedSessions struct {
