@@ -68,6 +68,7 @@ func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 	n := len(group.Requests)
 	w := &agentWrites{AgentGroup: group, rows: make([]*row, 0, n), calls: make([]fsm.Call, 0, n), commands: make([]int, n),
 		refusals: map[int]error{}, answered: make([]fsm.Reply, n), outcomes: make(fsm.Fates, n)}
+	namesClient := false
 	for i := range w.Requests {
 		request := &w.Requests[i]
 		calls, client, multi := request.Calls, request.Client, request.Multi
@@ -87,6 +88,10 @@ func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
 			*request = request.Refusal()
 		}
 		request.Fate = &w.outcomes[i]
+		namesClient = namesClient || request.Client != ""
+	}
+	if namesClient {
+		c.server.scriptSenders.add(c.address(), w.Again)
 	}
 	return w
 }

@@ -105,6 +105,23 @@ func TestAuditOfScripts(t *testing.T) {
 	}
 }
 
+// A node watches the scripts of an agent that has just moved away, but leaves their lines to the node that has received them.
+func TestAuditOfScriptAtAnotherNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newMemoryStore()
+		a := serveAudited(t, store, store)
+		script := fsm.Request{Calls: callsOfLines("EVAL redis.call('FLUSHALL') 0")}
+		registerAgent(a.listener.dial(t), "", "").write(script)
+		script.Client = "127.0.0.1:1" + viaAgent + "10.0.0.9:2"
+		store.Write(t.Context(), []fsm.Request{script}, 1)
+		a.want(t, "flushall", "OK map[script:true]")
+
+		a.scriptSenders.add("10.0.0.9:3", true) // the other node has failed
+		store.Write(t.Context(), []fsm.Request{script}, 1)
+		a.want(t, "flushall", "OK map[script:true]", "OK map[resent:true script:true]")
+	})
+}
+
 func TestAuditOfCommandsWithoutEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newMemoryStore()

@@ -28,7 +28,11 @@ func (w *scriptObserver) SentBy(user, client string) { w.from = scriptOrigin(use
 
 // noteAudited holds the event of an audited command until Settled.
 func (w *scriptObserver) noteAudited(call fsm.Call, reply fsm.Reply) {
-	a := action{from: w.from, row: w.row, call: call, reply: reply, notes: []slog.Attr{slog.Bool("script", true)}}
+	notes, records := w.s.scriptSenders.notesFor(w.from)
+	if !records {
+		return
+	}
+	a := action{from: w.from, row: w.row, call: call, reply: reply, notes: append(notes, slog.Bool("script", true))}
 	e, ok := a.event()
 	if !ok || w.from.client == "" && !e.MayHaveRun() { // a read-only script names no client, and can run no such command
 		return
@@ -54,12 +58,13 @@ func (w *scriptObserver) Settled(how fsm.Settlement) {
 // has its own recorded by auditTransaction.
 func (w *scriptObserver) RanStaged(calls []fsm.Call, reply fsm.Reply) {
 	defer w.recoverPanic()
-	if w.from.agent == "" {
+	notes, records := w.s.scriptSenders.notesFor(w.from)
+	if w.from.agent == "" || !records {
 		return
 	}
 	for i, one := range repliesInTransaction(reply, len(calls)) {
 		if r, err := w.s.table.lookup(calls[i].Args); err == nil && r.isAudited() {
-			w.s.record(action{from: w.from, row: r, call: calls[i], reply: one})
+			w.s.record(action{from: w.from, row: r, call: calls[i], reply: one, notes: notes})
 		}
 	}
 }

@@ -28,12 +28,13 @@ import (
 type Server struct {
 	environment
 
-	scriptEvents audit.Held  // the audited commands of the request that is being applied
-	sentScripts  atomic.Bool // a client or an agent has sent this node a script that may write
-	followedJobs followedJobs
-	store        Store
-	role         role
-	node         Node // the node that the server runs in; nil at an agent, whose command handlers never use it
+	scriptEvents  audit.Held  // the audited commands of the request that is being applied
+	sentScripts   atomic.Bool // a client or an agent has sent this node a script that may write
+	scriptSenders scriptSenders
+	followedJobs  followedJobs
+	store         Store
+	role          role
+	node          Node // the node that the server runs in; nil at an agent, whose command handlers never use it
 
 	sentinelTable *table // the command table of the Sentinel port: see ServeSentinel
 

@@ -63,6 +63,10 @@ var auditMutations = []mutation{
 		file: "fsm/script_observer.go", old: "how = ToBeRepeated", new: "how = Kept",
 		pkg: "test/e2e", test: "TestAuditTrailIsComplete",
 	}, {
+		name: "audit: record a script at both nodes of an agent",
+		file: "resp/audit_senders.go", old: "time.Since(s.resent) < senderMemory", new: "true",
+		pkg: "resp", test: "TestAuditOfScriptAtAnotherNode",
+	}, {
 		name: "audit: leave a staged transaction out",
 		file: "fsm/machine_apply.go", old: "endsStaged = reply == nil", new: "endsStaged = false",
 		pkg: "resp", test: "TestAuditOfStagedTransaction",
