@@ -72,6 +72,6 @@ func (tx *Tx) chainedReplyRoom(sender *registration) int {
 // BeginsInChain reports whether the section's first request is part of a chain: see Request.Behind.
 func (s Section) BeginsInChain() bool {
 	var first Request
-	first.decodeHeader(&wire.Decoder{Buf: s.Requests})
+	first.decodeHeader(&wire.Decoder{Buf: s.Requests}, new(string))
 	return first.Behind != 0
 }
