@@ -56,5 +56,5 @@ func TestToolsSayWhatTheACLHides(t *testing.T) {
 	awaitAnswer(t, node, "sessions list ann --user tenant", 0, "Your ACL user sees no session", "it is unknown whether")
 	awaitAnswer(t, node, "sessions revoke ann --user tenant", 1, "may still be logged in")
 	awaitAnswer(t, node, "sessions list ann --user tenant --prefix t:", 0, `knows no session of this user under the prefix "t:"`)
-	awaitAnswer(t, node, "sessions revoke bob --user tenant", 0, "Sessions revoked: 1")
+	awaitAnswer(t, node, "sessions revoke bob --user tenant", 0, "Sessions revoked: 1", "may still be logged in")
 }

@@ -97,6 +97,11 @@ func (r *request) hidesSessions(subcommand string, audit fsm.SessionAudit) bool 
 	return fsm.HidesSessions(r.aclUser(), rules, subcommand, prefix, db)
 }
 
+// mayMissSessions reports whether the user can have sessions that the answer does not cover.
+func (c *coverage) mayMissSessions() bool {
+	return c.isRestricted || c.unreadable > 0 || c.doubt != "" || len(c.gaps)+len(c.exempt) > 0
+}
+
 // fields returns the coverage as fields of a response.
 func (c *coverage) fields() object {
 	answer := object{"unreadable": c.unreadable, "unknown": c.sentences()}

@@ -130,7 +130,7 @@ func revokeSessions(r *request) (any, error) {
 		covered.doubt, covered.needsBlock = hiddenSessionsDoubt, false
 	}
 	answer := covered.fields()
-	answer["revoked"] = revoked
+	answer["revoked"], answer["mayRemain"] = revoked, covered.mayMissSessions()
 	if all {
 		answer["applications"] = applications
 	}

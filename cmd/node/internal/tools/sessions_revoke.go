@@ -99,6 +99,7 @@ func (r *revokeCommand) Run() error {
 
 // revocation is the response of the API route sessions/revoke.
 type revocation struct {
+	MayRemain      bool // the user may still be logged in
 	Revoked        int
 	Unreadable     *int
 	Doubt, Checked string
@@ -111,6 +112,9 @@ type revocation struct {
 
 func (r revocation) print(id string) {
 	fmt.Println("Sessions revoked:", r.Revoked)
+	if r.MayRemain {
+		fmt.Println("The user may still be logged in.")
+	}
 	if len(r.Applications) > 1 {
 		fmt.Printf("They belonged to several applications, in which this id may be different people: %s.\n", strings.Join(r.Applications, ", "))
 	}

@@ -1,6 +1,7 @@
 // @ts-check
 // How sessions have ended, as SESSION HISTORY and SESSION EXPLAIN report it.
 import { code, h, hint, table, time } from './dom.js'
+import { shownIn } from './names.js'
 
 /**
  * @typedef {{at: number, until?: number, handle: string | null, prefix: string, db: number | null, began: number | null,
@@ -25,7 +26,7 @@ export function endings(ended, since) {
   if (typeof since !== 'number') return [hint('The history of ended sessions is turned off: see session-history-seconds.')]
   return [
     ended.length > 0 && table('Ended sessions and dropped writes, newest first', ['Time', 'Cause', 'Handle', 'Prefix', 'Database', 'Began'],
-      ended.map((e) => [timeOf(e), causeOf(e), e.handle ? code(e.handle) : 'unknown', e.db === null ? 'all' : code(e.prefix || '""'),
+      ended.map((e) => [timeOf(e), causeOf(e), e.handle ? code(e.handle) : 'unknown', e.db === null ? 'all' : shownIn(e, 'prefix'),
         e.db ?? 'all', e.began ? time(e.began) : '–'])),
     h('p.meaning', {}, ended.length ? '' : 'None is listed. ', 'The history is complete from ', time(since), ' on. What ended earlier may be missing.')]
 }

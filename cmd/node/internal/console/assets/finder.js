@@ -9,32 +9,31 @@ import { suggestions } from './suggestions.js'
 
 /**
  * @typedef {import('./names.js').Name} Name
- * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number, expires: number | null,
+ * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number | null, expires: number | null,
  *   'predates-policy'?: number}} Session
- * @typedef {{unknown: string[], none?: string, checked?: string, restricted?: boolean, unreadable: number, doubt?: string,
- *   gaps?: string[], exempt?: string[]}} Coverage unknown says why an answer may miss sessions, and none what an empty one means
+ * @typedef {{unknown: string[], none?: string, checked?: string}} Coverage unknown says why an answer may miss sessions, and none
+ *   what an empty one means
  * @typedef {{ended?: import('./endings.js').Ending[], since?: number | null, truncated?: boolean, noHistory?: string}} History
  * @typedef {{total: number, sessions: Session[]} & Coverage & History} Found
- * @typedef {{revoked: number, applications?: string[]} & Coverage} Revoked
+ * @typedef {{revoked: number, mayRemain: boolean, applications?: string[]} & Coverage} Revoked
  */
 
 /**
- * Returns when a session began, was last seen and expires. For a session that is older than its policy, the store has only the
- * time at which the policy found it.
+ * Returns when a session began, was last seen and expires. For a session that is older than its policy or was imported, the store
+ * has only the time at which it found it.
  * @param {Session} s
  */
 function timesOf(s) {
   const isOlder = Boolean(s['predates-policy'])
   return [
     isOlder ? h('span', {}, 'unknown, before ', time(s.began)) : time(s.began),
-    isOlder && s.seen <= s.began ? 'unknown' : time(s.seen),
+    s.seen ? time(s.seen) : 'unknown',
     s.expires ? time(s.expires) : 'never']
 }
 
 /** @type {(user: Name, answer: Revoked) => import('./actions.js').Result} */
 function outcomeOf(user, answer) {
-  const { revoked, applications = [], unknown, restricted, unreadable, doubt, gaps = [], exempt = [] } = answer
-  const mayRemain = restricted || unreadable > 0 || doubt || gaps.length > 0 || exempt.length > 0
+  const { revoked, applications = [], unknown, mayRemain } = answer
   return {
     text: [revoked ? `Revoked ${count(revoked, 'session')} of ` : 'Revoked no session of ', shown(user),
       mayRemain ? ', but the user may still be logged in.' : '.',
