@@ -42,6 +42,9 @@ func effects(m *fsm.Machine) string {
 
 type monitor struct{}
 
+func (monitor) SentBy(string, string)                 {}
+func (monitor) Settled(fsm.Settlement)                {}
+func (monitor) RanStaged([]fsm.Call, fsm.Reply)       {}
 func (monitor) Calls([][]byte)                        {}
 func (monitor) Called(int, [][]byte, bool, fsm.Reply) {}
 func (monitor) Ended(fsm.Reply)                       {}

@@ -1,8 +1,11 @@
 package fsm
 
-// ScriptWatcher observes the commands that a script calls, for a node's MONITOR, SLOWLOG and statistics. It must not
-// affect the keyspace or call the Machine. The arguments of its methods are valid only during the call.
+// ScriptWatcher observes the commands that a script calls, for a node's MONITOR, SLOWLOG, statistics and audit trail. It must
+// not affect the keyspace or call the Machine. The arguments of its methods are valid only during the call.
 type ScriptWatcher interface {
+	// SentBy is invoked first, with the ACL user and the Request.Client of a request in the log, each of which may be "".
+	SentBy(user, client string)
+
 	// Calls is invoked before each command that the script calls.
 	Calls(args [][]byte)
 
@@ -12,25 +15,20 @@ type ScriptWatcher interface {
 
 	// Ended is invoked with the script's reply when the script has finished.
 	Ended(reply Reply)
+
+	// Settled tells the watcher of a request's last script what has become of the changes of all its scripts. A script's end
+	// does not decide that, because a later command of its transaction can still roll them back.
+	Settled(how Settlement)
+
+	// RanStaged is invoked in place of the methods for a script, with the commands of a staged transaction and the reply to its
+	// EXEC, which only the keyspace sees together.
+	RanStaged(calls []Call, reply Reply)
 }
 
 // DenialWatcher is an optional interface of a ScriptWatcher. It is told of each command that ACL rules deny to the
 // script's user, for ACL LOG.
 type DenialWatcher interface {
 	Denied(user string, denial *Denial)
-}
-
-// senderWatcher is an optional interface of a ScriptWatcher. It is told the ACL user and the Request.Client of a script
-// in the log, each of which may be "".
-type senderWatcher interface {
-	SentBy(user, client string)
-}
-
-// settledWatcher is an optional interface of a ScriptWatcher. A script's end does not decide whether its changes last,
-// because a later command of its transaction can still roll them back. The watcher of a request's last script is told once
-// that is decided, for all of the request's scripts.
-type settledWatcher interface {
-	Settled(how Settlement)
 }
 
 // Settlement is what has become of the changes of a request's scripts.
@@ -41,13 +39,6 @@ const (
 	RolledBack                     // they are undone
 	ToBeRepeated                   // they are undone, and the sender is about to repeat the request: see Counting
 )
-
-// stagedWatcher is an optional interface of a ScriptWatcher. It is told of the commands of a staged transaction and of the
-// reply to its EXEC, which only the keyspace sees together.
-type stagedWatcher interface {
-	senderWatcher
-	RanStaged(calls []Call, reply Reply)
-}
 
 // watchedCall runs a command like scriptRun.call, and reports it to the run's ScriptWatcher if there is one.
 func (r *scriptRun) watchedCall(args [][]byte) (Reply, error) {
@@ -66,11 +57,12 @@ func (r *scriptRun) watch() {
 	if m := r.tx.m; m.OnScript != nil {
 		r.watcher = m.OnScript(r.tx.incarnation)
 	}
-	if w, ok := r.watcher.(senderWatcher); ok {
-		w.SentBy(r.tx.author, r.tx.client)
+	if r.watcher == nil {
+		return
 	}
-	if w, ok := r.watcher.(settledWatcher); ok && !r.tx.readOnly {
-		r.tx.unsettled = w
+	r.watcher.SentBy(r.tx.author, r.tx.client)
+	if !r.tx.readOnly {
+		r.tx.unsettled = r.watcher
 	}
 }
 
@@ -92,7 +84,8 @@ func (tx *Tx) reportStaged(calls []Call, reply Reply) {
 	if tx.m.OnScript == nil {
 		return
 	}
-	if w, ok := tx.m.OnScript(tx.incarnation).(stagedWatcher); ok {
+	w := tx.m.OnScript(tx.incarnation)
+	if w != nil {
 		w.SentBy(tx.author, tx.client)
 		w.RanStaged(calls, reply)
 	}

@@ -12,38 +12,38 @@ type Tx struct {
 	db          int // the current command's database
 	now         Millis
 	rand        Rand
-	user        *User          // the ACL user whose permissions limit scripts and SORT; nil if unrestricted
-	author      string         // the ACL user that has sent the current request, or "": see Request.Author
-	client      string         // the current request's Request.Client
-	incarnation uint64         // incarnation of the node or agent that sent the current request
-	command     *Command       // the current command, or the last that its script has called; nil before the first
-	holder      uint64         // whose quota the current request counts against: see holderQuota
-	script      *scriptRun     // the script that has called the current command, or nil
-	full        bool           // memory is full, so commands with the flag DenyOOM are refused
-	freed       int            // bytes that the current request has freed for its sessions and not yet used: see runAtLimit
-	unsettled   settledWatcher // waits to learn what becomes of the current request's scripts, or nil: see Tx.settle
-	multi       bool           // the current command is part of a transaction
-	atomic      bool           // one rollback spans all commands of the current transaction: see exec
-	ignoresUse  bool           // the current command does not count as an access to its keys
-	sessionRead readKind       // what the current command's lookups are for sessions, if it runs outside the log
-	noTouch     bool           // Call.NoTouch of the current command
-	outcome     Fate           // outcome of the last command that Tx.run has run
-	usedKey     uint64         // hash of the last key for which the current command has recorded an access
-	noVictims   bool           // eviction has found no evictable key, and is not tried again in this entry
-	evictions   int            // keys evicted so far in this entry
-	readOnly    bool           // the Tx serves a read outside the log, so Tx.now may be later than the log's clock
-	replaying   bool           // the Tx belongs to a Replay, in which nothing expires
-	touches     bool           // the read may answer touches (TTL extensions) without the log: see Command.Touch
-	version     Version        // cluster version of the entry whose requests are running; 0 outside an entry's requests: see Tx.since
-	limited     bool           // the entry's cluster version has work limits: see maxEntryWork
-	defers      bool           // the remaining requests of the current section are deferred
-	work        int            // work done so far by the entry or read, in instructions
-	workBefore  int            // the value of work when the current request began
-	scriptWork  int            // instructions that the current request's scripts have used
-	kept        int            // bytes that the current request holds for a rollback: see keeps
-	compiled    compiled       // scripts whose compilation already counts in the current request's work: see compileWork
-	replied     int            // bytes of the replies so far, as counted against Machine.maxReplies
-	hits        uint64         // lookups that have found their key
+	user        *User         // the ACL user whose permissions limit scripts and SORT; nil if unrestricted
+	author      string        // the ACL user that has sent the current request, or "": see Request.Author
+	client      string        // the current request's Request.Client
+	incarnation uint64        // incarnation of the node or agent that sent the current request
+	command     *Command      // the current command, or the last that its script has called; nil before the first
+	holder      uint64        // whose quota the current request counts against: see holderQuota
+	script      *scriptRun    // the script that has called the current command, or nil
+	full        bool          // memory is full, so commands with the flag DenyOOM are refused
+	freed       int           // bytes that the current request has freed for its sessions and not yet used: see runAtLimit
+	unsettled   ScriptWatcher // waits to learn what becomes of the current request's scripts, or nil: see Tx.settle
+	multi       bool          // the current command is part of a transaction
+	atomic      bool          // one rollback spans all commands of the current transaction: see exec
+	ignoresUse  bool          // the current command does not count as an access to its keys
+	sessionRead readKind      // what the current command's lookups are for sessions, if it runs outside the log
+	noTouch     bool          // Call.NoTouch of the current command
+	outcome     Fate          // outcome of the last command that Tx.run has run
+	usedKey     uint64        // hash of the last key for which the current command has recorded an access
+	noVictims   bool          // eviction has found no evictable key, and is not tried again in this entry
+	evictions   int           // keys evicted so far in this entry
+	readOnly    bool          // the Tx serves a read outside the log, so Tx.now may be later than the log's clock
+	replaying   bool          // the Tx belongs to a Replay, in which nothing expires
+	touches     bool          // the read may answer touches (TTL extensions) without the log: see Command.Touch
+	version     Version       // cluster version of the entry whose requests are running; 0 outside an entry's requests: see Tx.since
+	limited     bool          // the entry's cluster version has work limits: see maxEntryWork
+	defers      bool          // the remaining requests of the current section are deferred
+	work        int           // work done so far by the entry or read, in instructions
+	workBefore  int           // the value of work when the current request began
+	scriptWork  int           // instructions that the current request's scripts have used
+	kept        int           // bytes that the current request holds for a rollback: see keeps
+	compiled    compiled      // scripts whose compilation already counts in the current request's work: see compileWork
+	replied     int           // bytes of the replies so far, as counted against Machine.maxReplies
+	hits        uint64        // lookups that have found their key
 	misses      uint64
 	touched     uint64 // touches answered without the log
 	// due is the latest deadline that this read has found passed at tx.now, but not yet by the log's clock; 0 if there
