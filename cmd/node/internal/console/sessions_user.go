@@ -47,7 +47,7 @@ func listSessions(r *request) (any, error) {
 	case lacksPolicy:
 		answer["none"] = "No session policy is set, so live sessions are unknown, and no ending is recorded."
 	case total == 0:
-		answer["none"] = covered.none(r.scopeText(), history.namesUser)
+		answer["none"] = covered.none(r.scopeText(), history.entries)
 	}
 	return answer, nil
 }
@@ -59,7 +59,7 @@ const inexactHistoryNote = "Until the upgrade is finished, it is unknown whether
 type endedSessions struct {
 	fields       object // of the response: the ended sessions, or noHistory with the reason why there are none to show
 	isRestricted bool   // the ACL may hide some
-	namesUser    bool   // an entry is known to be that user's
+	entries      []object
 }
 
 func (r *request) endedSessions(user string) (endedSessions, error) {
@@ -78,7 +78,7 @@ func (r *request) endedSessions(user string) (endedSessions, error) {
 	return endedSessions{
 		fields:       object{"ended": ended, "since": history["since"], "truncated": history["truncated"] == int64(1) && !onlyLiveIsCut},
 		isRestricted: history["restricted"] != nil,
-		namesUser:    slices.ContainsFunc(ended, func(e object) bool { return e["handle"] != nil }),
+		entries:      ended,
 	}, err
 }
 
@@ -135,7 +135,7 @@ func revokeSessions(r *request) (any, error) {
 		answer["applications"] = applications
 	}
 	if all && revoked == 0 {
-		answer["none"] = covered.none(r.scopeText(), false)
+		answer["none"] = covered.none(r.scopeText(), nil)
 	}
 	return answer, err
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"holdfast/fsm"
@@ -89,18 +90,20 @@ func (c *coverage) sentences() []string {
 	return append(all, c.notes...)
 }
 
-// none returns the sentences for an answer without live sessions. isKnown says whether the history shows that the id is a user's.
-func (c *coverage) none(scope string, isKnown bool) string {
+// none returns the sentences for an answer without live sessions, given the entries that the history shows for the user.
+func (c *coverage) none(scope string, ended []object) string {
+	const advice = " If you expect one, the policy USER may read another kind of id, which POLICY LIST shows."
 	switch {
 	case c.isRestricted:
 		return fmt.Sprintf("Your ACL user sees no session of this user%s.", scope)
 	case c.unreadable > 0 || c.doubt != "":
 		return fmt.Sprintf("No session of this user was found%s.", scope)
-	case isKnown:
+	case slices.ContainsFunc(ended, func(e object) bool { return e["handle"] != nil }):
 		return fmt.Sprintf("This user has no live session%s.", scope)
+	case len(ended) > 0:
+		return fmt.Sprintf("This user has no live session%s, and the history cannot tell whether there was one.", scope) + advice
 	}
-	return fmt.Sprintf("The cluster knows no session of this user%s. "+
-		"If you expect one, the policy USER may read another kind of id, which POLICY LIST shows.", scope)
+	return fmt.Sprintf("The cluster knows no session of this user%s.", scope) + advice
 }
 
 // scopeText returns the words that name the request's parameters prefix and db, each after a space.

@@ -35,3 +35,17 @@ func TestEndingIsFactGuessOrUnknown(t *testing.T) {
 		}
 	}
 }
+
+// After a mass ending that has lost its handles, an unknown id and a revoked user look alike.
+func TestEmptyAnswerSaysWhatItKnows(t *testing.T) {
+	for want, ended := range map[string][]object{
+		"knows no session":          nil,
+		"has no live session.":      {{"handle": "1"}, {"until": int64(1)}},
+		"cannot tell whether there": {{"until": int64(1)}},
+	} {
+		got := new(coverage).none("", ended)
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
+	}
+}
