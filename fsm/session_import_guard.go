@@ -161,6 +161,12 @@ func (past *sessionPast) isRevokedBy(order *endings.Entry, began int64) bool {
 	return wasLost || !mayBeLater
 }
 
+// mayRemainOf reports whether an imported session can be what a logout has left on its key, such as a cart without a user.
+func (s importedSession) mayRemainOf(e *endings.Entry) bool {
+	isAnonymous := s.rule.User != "" && s.next.User == session.Nobody && !s.next.Unreadable
+	return isAnonymous && e.Cause == endings.Logout && (s.began == 0 || s.began == e.At)
+}
+
 // revives reports whether storing an imported session would revive one that has ended on purpose. undoes reports whether
 // it would take back an ending, as the import has asked for.
 func (tx *Tx) revives(s importedSession) (revives, undoes bool) {
@@ -170,7 +176,7 @@ func (tx *Tx) revives(s importedSession) (revives, undoes bool) {
 	}
 	past := tx.pastOf(s)
 	causes := slices.DeleteFunc(past.orders, func(order endings.Entry) bool { return !past.isRevokedBy(&order, s.began) })
-	if past.last.At != 0 && past.last.At >= s.began && past.last.Cause.IsDeliberate() {
+	if past.last.At != 0 && past.last.At >= s.began && past.last.Cause.IsDeliberate() && !s.mayRemainOf(&past.last) {
 		causes = append(causes, past.last)
 	}
 	revives = slices.ContainsFunc(causes, func(e endings.Entry) bool { return !s.undo.has(&e) })

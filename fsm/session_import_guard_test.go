@@ -80,6 +80,17 @@ func TestImportRevivesNoSession(t *testing.T) {
 	}
 }
 
+func TestImportTakesWhatALogoutHasLeft(t *testing.T) {
+	for ending, want := range map[string]bool{`SET|j:1|{"cart":3}`: true, "SESSION|REVOKE|USER|ann": false} {
+		m := withHistory(`POLICY|SET|j:|USER|@json.u;SET|j:1|{"u":"ann"};` + ending + ";FLUSHALL")
+		m.sleep(120_000)
+		got := m.imports("j:1", `{"cart":3}`)
+		if got != want || m.imports("j:1", `{"u":"ann"}`) {
+			t.Errorf("after %s, the cart is taken: %v, want %v, and never the login", ending, got, want)
+		}
+	}
+}
+
 func TestOrderKeepsToItsClientsRights(t *testing.T) {
 	m := withHistory("POLICY|SET|t:|USER|@text;ACL|SETUSER|shop|on|nopass|~s:*|+@all|db=0")
 	revoke := requestOf("SESSION|REVOKE|USER|ann")
