@@ -491,5 +491,5 @@ func TestAgentOutlivesCluster(t *testing.T) {
 	if n, err := agent.Do("INCR", "n"); n != int64(1) {
 		t.Errorf("got %v, %v; want 1", n, err)
 	}
-	suite.WaitLog(t, agent, "all nodes belong to a new cluster")
+	suite.WaitLog(t, agent, "a new cluster has replaced the old one")
 }
