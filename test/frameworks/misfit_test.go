@@ -121,7 +121,7 @@ func TestCoverage(t *testing.T) {
 	suite.MustDo(t, node, "SWAPDB", "0", "1")
 	suite.MustDo(t, node, "SET", "sess:"+strings.Repeat("a", 32), `{"cookie":{},"uid":7}`)
 	says(t, revoke+" --prefix sess:", false, `(prefix "sess:" in database 0, prefix "sess:" in database 1)`)
-	says(t, revoke+" --db 3 --prefix sess:", true, `no session of the user "7" under the prefix "sess:" in database 3.`)
+	says(t, revoke+" --db 3 --prefix sess:", true, `no session of this user under the prefix "sess:" in database 3.`)
 	says(t, revoke+" --db 0", true, "Sessions revoked: 1")
 	says(t, revoke+" --db 1 --prefix sess:", true, "Sessions revoked: 1")
 	says(t, revoke, true, "Sessions revoked: 1")

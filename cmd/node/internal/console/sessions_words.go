@@ -80,7 +80,7 @@ func (c *coverage) sentences() []string {
 	if c.unreadable > 0 {
 		all = append(all, fmt.Sprintf("Unreadable sessions may be this user's: the cluster has %d, and SESSION STATS shows under which prefix.", c.unreadable))
 	}
-	if c.doubt != "" && c.doubt != hiddenSessionsDoubt {
+	if c.doubt != "" && c.doubt != hiddenSessionsDoubt && len(c.gaps) == 0 { // a gap says more
 		all = append(all, fmt.Sprintf("The user may have sessions that a revoke does not end, because %s.", c.doubt))
 	}
 	for _, prefix := range c.exempt {

@@ -93,6 +93,8 @@ func (r *revokeCommand) Run() error {
 		return fmt.Errorf("the user may still be logged in, because %s: revoke as an ACL user that may", answer.Doubt)
 	case answer.Doubt != "":
 		return fmt.Errorf("the user may still be logged in, because %s: correct the policies with holdfast sessions detect, and revoke again", answer.Doubt)
+	case answer.MayRemain:
+		fmt.Println("The user may still be logged in.")
 	}
 	return nil
 }
@@ -112,9 +114,6 @@ type revocation struct {
 
 func (r revocation) print(id string) {
 	fmt.Println("Sessions revoked:", r.Revoked)
-	if r.MayRemain {
-		fmt.Println("The user may still be logged in.")
-	}
 	if len(r.Applications) > 1 {
 		fmt.Printf("They belonged to several applications, in which this id may be different people: %s.\n", strings.Join(r.Applications, ", "))
 	}
