@@ -106,7 +106,7 @@ func (m *Machine) sampleLargeKeys(db int, weight float64, bytes map[MemoryShare]
 		if share == (MemoryShare{Kind: OtherKeys}) && size >= notable {
 			bytes[MemoryShare{Kind: SingleKey, Prefix: strings.Clone(keytext.Name(s.key()))}] += float64(size)
 		} else {
-			bytes[share] += float64(size) * weight
+			bytes[share] += float64(float64(size) * weight)
 		}
 		visits--
 		return visits > 0
